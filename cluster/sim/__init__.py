@@ -4,7 +4,7 @@
 
 Terms:
 - *Setup*: all inputs of a run, including the seed (`setup.Setup`).
-- *World*: the simulated cluster, with its event queue and virtual clock (`world.World`). A *step* runs one event.
+- *World*: the simulated cluster, with its virtual clock (`world.World`). A *step* runs one scheduled callback.
 - *Host*: the simulated machine of one node. Its *replica* is the node's protocol state machine.
 - *Policy*: the protocol settings of the nodes (`cluster.core.policy.Policy`).
 - *Monitor*: the checker of one invariant (see `cluster.check`).

@@ -65,7 +65,7 @@ class Branch:
     @property
     def steps_available(self) -> int:
         """The number of steps simulated so far."""
-        return len(self._turn_recorder.times) - 1
+        return len(self._turn_recorder.step_times_us) - 1
 
     @property
     def over(self) -> bool:
@@ -92,13 +92,17 @@ class Branch:
 
     def at_us(self, step: int) -> Micros:
         """Return the time of a step that has been simulated."""
-        return self._turn_recorder.times[step]
+        return self._turn_recorder.step_times_us[step]
 
     def step_at(self, at_us: Micros) -> int | None:
         """Return the last step at or before a time, or None if the run ends earlier."""
-        while not self.over and self._turn_recorder.times[-1] <= at_us:
+        while not self.over and self._turn_recorder.step_times_us[-1] <= at_us:
             self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
-        return None if self._turn_recorder.times[-1] < at_us else bisect_right(self._turn_recorder.times, at_us) - 1
+        return (
+            None
+            if self._turn_recorder.step_times_us[-1] < at_us
+            else bisect_right(self._turn_recorder.step_times_us, at_us) - 1
+        )
 
     def advance_to(self, step: int) -> bool:
         """Simulate up to `step`. Return False if the run ends earlier."""

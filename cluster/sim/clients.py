@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from cluster.commands import model
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import LEASE, LINEARIZABLE, NO_SESSION, Cas, Get, OpenSession, Operation, Put, Reply
 from cluster.core.kv.retries import NumberedWrite, RetrySession
@@ -43,12 +44,10 @@ _NETWORK_LATENCY_US: Micros = 150
 # Each client picks one of these as its percentage of reads. Clients that mostly read are needed to observe stale reads
 # from a deposed leader, because a write to that leader would block the client.
 _READ_PERCENTAGES = (40, 40, 95)
-# A *lease read* is a read that a leader serves without contacting a quorum. If the run allows lease reads, each client
-# picks one of these as the fraction of its reads that are lease reads.
-_LEASE_SHARES = (0.5, 0.5, 1.0)
-# The value in `_LEASE_SHARES` that makes a client send nothing but lease reads. Such a client never switches nodes at
-# random, so it stays with a leader for as long as that leader responds, even after it has been deposed.
-_ONLY_LEASE_READS = 1.0
+# A *lease read* is a read that a leader serves without contacting a quorum. If the run allows them, half of a client's
+# reads are lease reads, except that one client in three sends nothing else.
+_LEASE_READ_SHARE = 0.5
+_LEASE_READS_ONLY_CHOICES = (False, False, True)
 # Of all writes, these percentages are puts and compare-and-swaps on hot keys. The remaining writes go to slots.
 _PUT_PERCENT = 42
 _CAS_PERCENT = 25
@@ -57,8 +56,11 @@ _CAS_PERCENT = 25
 _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
 
 
+_AttemptResult = tuple[int, Reply, NodeId]  # the attempt's token, its reply or connection error, and the node
+
+
 class Client:
-    """A workload client. `begin` starts its loop, and the nodes call `on_response` and `on_connection_lost`.
+    """A workload client. Call `start_next_operation` once; each finished operation then schedules the next.
 
     `think_us` is its *think time*: the typical pause between two operations.
     """
@@ -74,7 +76,10 @@ class Client:
         self.target: NodeId = self._rng.choice(self._voters)
         self._timeout_us = self._rng.choice(TIMEOUTS_US)
         self._read_percent = self._rng.choice(_READ_PERCENTAGES)
-        self._lease_read_share = self._sample_lease_read_share() if lease_reads else 0.0
+        self._sends_lease_reads = lease_reads
+        self._sends_only_lease_reads = lease_reads and self._sample_lease_reads_only()
+        # A client that never switches stays with a leader for as long as it responds, even after it has been deposed.
+        self._switches_nodes = not self._sends_only_lease_reads
         self.acked_slots: dict[str, int] = {}  # slot -> last acknowledged number
         self._values_written = 0
         # The last value read from each hot key, which a compare-and-swap uses as its expected value.
@@ -88,16 +93,16 @@ class Client:
         # One scheduled check is enough: the timeout is constant, so the deadline never moves earlier.
         self._is_timeout_armed = False
         self.stopped = False
-        # Set by `workload`. The interval is between the starts of two operations; 0 keeps the client's own pace.
+        # Set by `set_workload`. The interval is between the starts of two operations.
         self._is_workload_on = True
         self._interval_us: Micros = 0
         self._operation_began_us: Micros = 0
-        self._pace_epoch: int | None = None  # a `begin` that was scheduled for an earlier pace is ignored
+        self._workload_version: int | None = None  # increases with every `set_workload`
 
-    def _sample_lease_read_share(self) -> float:
-        """Pick a value from `_LEASE_SHARES`. The first client never gets 1.0, so that at least one client writes."""
-        share = SeededRng(self._world.setup.seed, "lease reads", self.number).choice(_LEASE_SHARES)
-        return share if self.number > 1 else min(_LEASE_SHARES)
+    def _sample_lease_reads_only(self) -> bool:
+        """Decide whether to send nothing but lease reads. The first client never does, so that some client writes."""
+        rng = SeededRng(self._world.setup.seed, "lease reads", self.number)
+        return self.number > 1 and rng.choice(_LEASE_READS_ONLY_CHOICES)
 
     def _retry_policy(self) -> ClientPolicy:
         """Choose this client's retry policy. It is decided at random whether the client retries within a session."""
@@ -110,32 +115,28 @@ class Client:
 
     # ---- requests -----------------------------------------------------------------------------------------------
 
-    def set_pace(self, *, on: bool, interval_us: Micros) -> None:
+    def set_workload(self, *, on: bool, interval_us: Micros) -> None:
         """Turn this client's workload on or off, and set the interval between operations (0: use the think time).
 
         An operation that is in progress finishes first.
         """
         self._is_workload_on = on
         self._interval_us = interval_us
-        self._pace_epoch = (self._pace_epoch or 0) + 1
+        self._workload_version = (self._workload_version or 0) + 1
         if on and self._operation is None:
-            self._world.call_later(self.number * MS, self.begin, self._pace_epoch)
+            self._world.call_later(self.number * MS, self.start_next_operation, self._workload_version)
 
     def _schedule_next(self, pause_us: Micros) -> None:
         if self._interval_us:
             pause_us = max(0, self._operation_began_us + self._interval_us - self._world.now)
-        self._world.call_later(pause_us, self.begin, self._pace_epoch)
+        self._world.call_later(pause_us, self.start_next_operation, self._workload_version)
 
-    def begin(self, pace_epoch: int | None = None) -> None:
-        """Choose an operation and send it.
-
-        `pace_epoch` is the number of `set_pace` calls made before this call was scheduled, or None if there were none.
-        If `set_pace` has been called again since, this call is stale and does nothing.
-        """
-        if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
+    def start_next_operation(self, workload_version: int | None = None) -> None:
+        """Choose an operation and send it, unless `set_workload` has been called since this call was scheduled."""
+        if self.stopped or not self._is_workload_on or workload_version != self._workload_version:
             return
         self._operation_began_us = self._world.now
-        if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(NODE_SWITCH_CHANCE):
+        if self._switches_nodes and self._rng.chance(NODE_SWITCH_CHANCE):
             self.target = self._rng.choice(self._voters)
         self.send_operation(
             self._retries.open_session_request() if self._retries.needs_session else self._choose_operation()
@@ -184,12 +185,12 @@ class Client:
         """Sample the next operation: a read, put or compare-and-swap on a hot key, or a write to a slot."""
         # `hot_keys` retires a key after about 200 operations, because the checker must keep every operation with an
         # unknown outcome for as long as its key is in use.
-        if self._lease_read_share == _ONLY_LEASE_READS:
+        if self._sends_only_lease_reads:
             return Get(self._world.hot_keys.next(self._rng), LEASE)
         if self._random() * 100 < self._read_percent:
             return Get(
                 self._world.hot_keys.next(self._rng),
-                LEASE if self._lease_read_share and self._rng.chance(self._lease_read_share) else LINEARIZABLE,
+                LEASE if self._sends_lease_reads and self._rng.chance(_LEASE_READ_SHARE) else LINEARIZABLE,
             )
         roll = self._rng.randrange(100)
         self._values_written += 1
@@ -205,10 +206,12 @@ class Client:
 
     # ---- replies ------------------------------------------------------------------------------------------------
 
-    def on_response(self, token: int, reply: Reply, node: NodeId) -> None:
+    def on_reply_sent(self, token: int, reply: Reply, node: NodeId) -> None:
         """Schedule the arrival of a node's reply to the request `token`, after the network latency."""
         self._world.call_later(
-            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
+            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
+            self._on_reply_arrived,
+            (token, reply, node),
         )
 
     def on_connection_lost(self, token: int) -> None:
@@ -218,7 +221,9 @@ class Client:
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
         """End the attempt `token` with the connection error in `reply`, after the network latency."""
         self._world.call_later(
-            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._handle_reply, (token, reply, node)
+            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
+            self._end_attempt_if_current,
+            (token, reply, node),
         )
 
     def _check_timeout(self, _: None) -> None:
@@ -229,29 +234,29 @@ class Client:
             self._is_timeout_armed = True
             self._world.call_later(left_us, self._check_timeout, None)
         elif self._token:
-            self._finish_operation(Reply("unknown", error="timed out"), self.target)
+            self._retry_or_finish(Reply("unknown", error="timed out"), self.target)
 
-    def _receive_reply(self, response: tuple[int, Reply, NodeId]) -> None:
-        """Count a node's reply as a network message, and handle it."""
+    def _on_reply_arrived(self, result: _AttemptResult) -> None:
+        """Count a node's reply as a delivered message, and end its attempt."""
         self._world.message_count += 1
         self._world.client_message_count += 1
-        self._handle_reply(response)
+        self._end_attempt_if_current(result)
 
-    def _handle_reply(self, response: tuple[int, Reply, NodeId]) -> None:
-        """Handle a node's reply or a connection error. Ignore it if it belongs to an earlier attempt."""
-        token, reply, node = response
+    def _end_attempt_if_current(self, result: _AttemptResult) -> None:
+        """End the current attempt with a reply or a connection error. Ignore the result of an earlier attempt."""
+        token, reply, node = result
         if token == self._token:
             self._world.trace_hasher.add((self._world.now, token, reply))
-            self._finish_operation(reply, node)
+            self._retry_or_finish(reply, node)
 
-    def _finish_operation(self, reply: Reply, node: NodeId) -> None:
+    def _retry_or_finish(self, reply: Reply, node: NodeId) -> None:
         """Retry the current operation if allowed. Otherwise record its outcome and call `on_finished`."""
         operation = self._operation
         assert operation is not None
         # A failed retry does not prove that an earlier attempt had no effect.
         if self._may_have_taken_effect and reply.outcome == "fail":
             reply = Reply("unknown", error=reply.error, leader=reply.leader)
-        # A read without a response counts as failed, since reads have no effect. "info" is an unknown outcome.
+        # A read without a reply counts as failed, since reads have no effect. "info" is an unknown outcome.
         kind, value, error = completion_fields(operation, reply)
         if kind == "info" and self._should_retry(reply):
             self._choose_next_node(reply)
@@ -334,7 +339,7 @@ class SteadyWriter(Client):
     def __init__(self, world: World, number: int) -> None:
         super().__init__(world, number, STEADY_INTERVAL_US)
         self._timeout_us = TIMEOUTS_US[0]
-        self._lease_read_share = _ONLY_LEASE_READS  # disables random node switches: stay with a leader that responds
+        self._switches_nodes = False
 
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
@@ -376,7 +381,7 @@ class SingleOperationClient(Client):
         return self._requested_operation
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
-        """Remember nothing: a user's key is not a slot, even if it has the slot prefix."""
+        """Remember nothing, so that a user's key is never mistaken for one of the workload's slots."""
 
     def _write_history_line(self, *_: object) -> None:
         """Record nothing: a user may write the same value twice, which the checker's history does not allow."""
@@ -386,6 +391,11 @@ class SingleOperationClient(Client):
             if self._on_success is not None:
                 self._on_success(reply, self.target)
         elif self._world.now < self._until_us:
-            self._world.call_later(STEADY_INTERVAL_US, self.begin, None)
+            self._world.call_later(STEADY_INTERVAL_US, self.start_next_operation, None)
         else:
             self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")
+
+
+def to_client_operation(command: model.Put | model.Get) -> Operation:
+    """Convert a `put` or `get` command to a client operation."""
+    return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)

@@ -1,11 +1,10 @@
 """The debugger's `compare` command, which shows how two branches of a simulated run differ.
 
-A *branch* is the original run, or a variant in which the user changed something. For example, the user drops one vote
-and compares the result with the original. The output shows the first *step* (simulated event) that differs, the next
-leader that each branch elects, and how each branch ends.
+A *branch* is the original run, or a variant in which the user changed something, such as dropping one vote. The output
+shows the first simulation step that differs, the next leader that each branch elects, and how each branch ends.
 
-The comparison reads each branch's *trace*: its records of lost messages, lab events and turns. A *turn* is one node's
-handling of one input.
+A step runs one scheduled callback, and adds any number of records to the branch's trace. The most common record is a
+`Turn`: one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import Record, Turn
 
-_EVENTS_SHOWN_MAX: Final = 4  # the most events that the output lists for one step
+_LINES_PER_STEP_MAX: Final = 4  # for each branch, in the description of the first differing step
 
 
 class Comparison(msgspec.Struct, frozen=True):
@@ -36,22 +35,25 @@ class Comparison(msgspec.Struct, frozen=True):
 def compare_branches(base: Branch, other: Branch) -> Comparison:
     """Run both branches to their ends and compare them."""
     both = (base, other)
-    ends = [_end_of_run_text(run) for run in both]
+    ends = [_describe_final_state(branch) for branch in both]
     first_difference = _first_different_step(base, other)
     if first_difference is None:
         return Comparison([], [f"{base.name} and {other.name} are identical"])
     lines = [f"first difference: step {first_difference}"]
-    for run in both:
-        events = [render(claim) for claim in claims_at_step(run.trace, first_difference)] or ["no node event"]
-        lines += [f"  {run.name}  {text}" for text in events[:_EVENTS_SHOWN_MAX]]
-        lines += [f"  {run.name}  and {len(events) - _EVENTS_SHOWN_MAX} more"] * (len(events) > _EVENTS_SHOWN_MAX)
+    for branch in both:
+        events = [render(claim) for claim in claims_at_step(branch.trace, first_difference)] or ["no node event"]
+        lines += [f"  {branch.name}  {text}" for text in events[:_LINES_PER_STEP_MAX]]
+        if len(events) > _LINES_PER_STEP_MAX:
+            lines.append(f"  {branch.name}  and {len(events) - _LINES_PER_STEP_MAX} more")
     divergence = lines
     lines = ["next leader"]
-    elected = [_next_election(run, first_difference) for run in both]
-    lines += [f"  {run.name}  {_election_text(run, turn)}" for run, turn in zip(both, elected, strict=True)]
-    lines += _delay_text(other, *elected)
+    elected = [_next_election(branch, first_difference) for branch in both]
+    lines += [
+        f"  {branch.name}  {_describe_election(branch, turn)}" for branch, turn in zip(both, elected, strict=True)
+    ]
+    lines += _describe_election_delay(other, *elected)
     lines.append("final state")
-    lines += [f"  {run.name}  {end}" for run, end in zip(both, ends, strict=True)]
+    lines += [f"  {branch.name}  {end}" for branch, end in zip(both, ends, strict=True)]
     lines.append(
         # After the branches diverge, they assign the same random numbers to different messages.
         "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
@@ -81,20 +83,20 @@ def _comparison_key(record: Record | None) -> object:
     )
 
 
-def _next_election(run: Branch, step: int) -> Turn | None:
+def _next_election(branch: Branch, step: int) -> Turn | None:
     """Return the first turn from `step` on in which a node becomes leader."""
-    roles = ((turn, turn.change("role")) for turn in run.trace.turns_after(step - 1))
+    roles = ((turn, turn.change("role")) for turn in branch.trace.turns_after(step - 1))
     return next((turn for turn, role in roles if role is not None and role.after == "leader"), None)
 
 
-def _election_text(run: Branch, turn: Turn | None) -> str:
+def _describe_election(branch: Branch, turn: Turn | None) -> str:
     if turn is None:
         return "no further leader is elected"
-    sentence = describe_turn(run.trace, turn)
+    sentence = describe_turn(branch.trace, turn)
     return f"step {turn.step}, {format_seconds(turn.at_us)}: {sentence}"
 
 
-def _delay_text(other: Branch, base_turn: Turn | None, other_turn: Turn | None) -> list[str]:
+def _describe_election_delay(other: Branch, base_turn: Turn | None, other_turn: Turn | None) -> list[str]:
     """Describe how much later or sooner the `other` branch elects a leader, if the difference is at least 1 ms."""
     if base_turn is None or other_turn is None:
         return []
@@ -104,16 +106,16 @@ def _delay_text(other: Branch, base_turn: Turn | None, other_turn: Turn | None) 
     return [f"  {other.name} elects its next leader {abs(late_us) // MS:,} ms {'later' if late_us > 0 else 'sooner'}"]
 
 
-def _end_of_run_text(run: Branch) -> str:
-    outcome = run.outcome()
-    trace = run.trace
-    last = run.trace.last_step
+def _describe_final_state(branch: Branch) -> str:
+    outcome = branch.outcome()
+    trace = branch.trace
+    last = branch.trace.last_step
     violation = outcome.violation
-    leaders: list[NodeId] = [node for node in run.setup.members if trace.value(node, "role", last) == "leader"]
+    leaders: list[NodeId] = [node for node in branch.setup.members if trace.value(node, "role", last) == "leader"]
     leadership = (
         " and ".join([f"{node} leads term {trace.value(node, 'term', last)}" for node in leaders]) or "no leader"
     )
-    commit = max(int(trace.value(node, "commit", last) or 0) for node in run.setup.members)
+    commit = max(int(trace.value(node, "commit", last) or 0) for node in branch.setup.members)
     counters = outcome.exercised
     verdict = "all invariants hold" if violation is None else format_violation(violation.check_name, violation.evidence)
     unknown = format_count(counters.unknown, "operation")

@@ -25,11 +25,12 @@ from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
 from cluster.sim.comparison import compare_branches
+from cluster.sim.environment import sample_environment
 from cluster.sim.node_contents import PART_DESCRIBERS, describe_node_part
 from cluster.sim.overrides import Override, StepAction, format_override
 from cluster.sim.repro import build_repro
 from cluster.sim.repro import encode_repro as repro_written
-from cluster.sim.setup import Setup, sample_environment
+from cluster.sim.setup import Setup
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 

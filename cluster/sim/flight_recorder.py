@@ -1,11 +1,9 @@
-"""Records the end of a simulated run, in the same format as a live lab's recording: a series of binary *frames*.
+"""Records the end of a simulated run, in the same format as a live lab's recording.
 
-A repro (a file that reproduces a run) stores this recording, so that `debug` and `replay` can still show the failure
-after the simulator has changed.
+A repro stores this recording, so that `debug` and `replay` can still show the failure after the simulator has changed.
 
-An *item* is a lab event, a lost message or a turn (one node's handling of one input). Only the newest items, the
-*window*, are kept, which bounds the memory and the file size. The recording begins with the state that the cluster had
-just before the window.
+Only the newest part of the run, the *window*, is kept, which bounds the memory and the file size. Whatever leaves the
+window is folded into an *initial state*, with which the recording begins.
 """
 
 from __future__ import annotations
@@ -45,20 +43,20 @@ RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
 _ITEMS_PER_FRAME: Final = 64
 
 
-class _NodeStep(NamedTuple):
-    """A turn, with the values of its node's traced fields (role, term and so on) after the turn."""
+class _TurnWithState(NamedTuple):
+    """A node's handling of one input, with the node's state (role, term and so on) afterwards."""
 
     turn: Turn
     fields: tuple[Value, ...]
 
 
-_Item = e.Event | _NodeStep | LossReport
+_WindowItem = e.Event | _TurnWithState | LossReport
 
 
 def record_run(setup: Setup, items_max: int = ITEMS_MAX, bytes_max: int = RECORDING_BYTES_MAX) -> bytes:
     """Run a simulation and return the frames of its recording, compressed."""
     recorder = _FlightRecorder(items_max)
-    simulation = SteppedRun(setup, recorder.add_event, TurnRecorder(recorder.add_record))
+    simulation = SteppedRun(setup, recorder.add_event, TurnRecorder(recorder.add_trace_record))
     while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     return zlib.compress(recorder.encode(bytes_max))
@@ -86,12 +84,12 @@ class _FlightRecorder:
 
     def __init__(self, items_max: int) -> None:
         self._items_max = items_max
-        self._window: deque[_Item] = deque()
+        self._window: deque[_WindowItem] = deque()
         self._fields: dict[NodeId, tuple[Value, ...]] = {}
         self._in_flight: dict[int, SentMessage] = {}
-        # The state before the window: the newest event for each subject, and each node's fields.
-        self._earlier_events: dict[tuple[object, ...], e.Event] = {}
-        self._earlier_fields: dict[NodeId, tuple[Value, ...]] = {}
+        # The initial state: the newest event for each subject, and each node's fields.
+        self._initial_events: dict[tuple[object, ...], e.Event] = {}
+        self._initial_fields: dict[NodeId, tuple[Value, ...]] = {}
         self._window_start_us: Micros = 0
 
     def add_event(self, event: e.Event | HistoryLine) -> None:
@@ -102,8 +100,8 @@ class _FlightRecorder:
             event = replace(event, at_us=event.at_us + 1)
         self._append(event)
 
-    def add_record(self, record: Record) -> None:
-        """Add a turn or a lost message to the window. Ignore the other kinds of trace record."""
+    def add_trace_record(self, record: Record) -> None:
+        """Add a turn or a lost message from the debugger's trace to the window."""
         if isinstance(record, Turn):
             self._add_turn(record)
         elif isinstance(record, LostMessage) and (sent := self._in_flight.pop(record.number, None)) is not None:
@@ -121,31 +119,31 @@ class _FlightRecorder:
         self._fields[turn.node] = tuple(fields)
         self._in_flight.pop(turn.trigger, None)
         self._in_flight.update((sent.number, sent) for sent in turn.sent)
-        self._append(_NodeStep(turn, self._fields[turn.node]))
+        self._append(_TurnWithState(turn, self._fields[turn.node]))
 
-    def _append(self, item: _Item) -> None:
+    def _append(self, item: _WindowItem) -> None:
         self._window.append(item)
         if len(self._window) > self._items_max:
             self._evict_oldest()
 
     def _evict_oldest(self) -> None:
         match self._window.popleft():
-            case _NodeStep(turn=turn, fields=fields):
-                self._earlier_fields[turn.node] = fields
+            case _TurnWithState(turn=turn, fields=fields):
+                self._initial_fields[turn.node] = fields
                 self._window_start_us = turn.at_us
             case e.FaultEnded(id=fault):
-                self._earlier_events.pop((e.FaultBegan, fault), None)
+                self._initial_events.pop((e.FaultBegan, fault), None)
             case e.FaultBegan(id=fault) as event:
-                self._keep_event((e.FaultBegan, fault), event)
+                self._fold_into_initial_state((e.FaultBegan, fault), event)
             case e.LabOpened() | e.PlanChanged() | e.MembershipReported() as event:
-                self._keep_event((type(event),), event)
+                self._fold_into_initial_state((type(event),), event)
             case e.ProcessChanged(node=node) | e.RoleReported(node=node) | e.NodeState(node=node) as event:
-                self._keep_event((type(event), node), event)
+                self._fold_into_initial_state((type(event), node), event)
 
-    def _keep_event(self, subject: tuple[object, ...], event: e.Event) -> None:
-        """Make an evicted event part of the state before the window, replacing any older event about `subject`."""
-        self._earlier_events.pop(subject, None)  # keeps the dictionary in time order
-        self._earlier_events[subject] = event
+    def _fold_into_initial_state(self, subject: tuple[object, ...], event: e.Event) -> None:
+        """Keep an evicted event as the latest one about `subject`, such as one node's role."""
+        self._initial_events.pop(subject, None)  # keeps the dictionary in time order
+        self._initial_events[subject] = event
 
     def encode(self, bytes_max: int) -> bytes:
         """Encode the window as recording frames, dropping its older half until they fit in `bytes_max`."""
@@ -158,8 +156,8 @@ class _FlightRecorder:
 
     def _event_frames(self) -> Iterator[bytes]:
         events = [
-            *self._earlier_events.values(),
-            *(item for item in self._window if not isinstance(item, _NodeStep | LossReport)),
+            *self._initial_events.values(),
+            *(item for item in self._window if not isinstance(item, _TurnWithState | LossReport)),
         ]
         for start in range(0, len(events), _ITEMS_PER_FRAME):
             yield from encode_event_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
@@ -169,27 +167,27 @@ class _FlightRecorder:
 
         A reader relies on this order for items that have the same timestamp.
         """
-        for node, reports in groupby(self._turn_reports(), key=lambda report: report[0]):
-            notes = [note for _, note in reports]
-            for start in range(0, len(notes), _ITEMS_PER_FRAME):
-                yield CONTROL.encode(TraceBatch(node, encode_turn_reports(notes[start : start + _ITEMS_PER_FRAME])))
+        for node, reports in groupby(self._encodable_turns_and_losses(), key=lambda report: report[0]):
+            batch = [report for _, report in reports]
+            for start in range(0, len(batch), _ITEMS_PER_FRAME):
+                yield CONTROL.encode(TraceBatch(node, encode_turn_reports(batch[start : start + _ITEMS_PER_FRAME])))
 
-    def _turn_reports(self) -> Iterator[tuple[NodeId, RawTurn | LossReport]]:
-        for node, fields in self._earlier_fields.items():
+    def _encodable_turns_and_losses(self) -> Iterator[tuple[NodeId, RawTurn | LossReport]]:
+        for node, fields in self._initial_fields.items():
             yield node, capture_turn(self._window_start_us, self._window_start_us, RECORD, fields)
         for item in self._window:
             if isinstance(item, LossReport):
                 yield item.sender, item
-            elif isinstance(item, _NodeStep):
-                yield item.turn.node, _raw_turn_of(item)
+            elif isinstance(item, _TurnWithState):
+                yield item.turn.node, _to_raw_turn(item)
 
 
-def _raw_turn_of(step: _NodeStep) -> RawTurn:
-    """Convert a turn to the form in which a live node reports it."""
-    turn = step.turn
+def _to_raw_turn(item: _TurnWithState) -> RawTurn:
+    """Convert a turn to the tuple that a live node would encode."""
+    turn = item.turn
     assert not isinstance(turn.input, ObservedInput), "the simulator runs only built-in nodes"
     sent = [(each.receiver, each.message) for each in turn.sent if not isinstance(each.message, ObservedMessage)]
     handled_input = START if turn.input_kind == START else turn.input
     return capture_turn(
-        turn.at_us, turn.at_us, handled_input, step.fields if turn.changed else (), sent, turn.writes, turn.reports
+        turn.at_us, turn.at_us, handled_input, item.fields if turn.changed else (), sent, turn.writes, turn.reports
     )

@@ -36,9 +36,9 @@ from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import NodeFault
 from cluster.sim.disk import Disk
+from cluster.sim.environment import SimEnvironment
 from cluster.sim.network import Link
 from cluster.sim.rng import SeededRng
-from cluster.sim.setup import SimEnvironment
 from cluster.telemetry.events import ClockGap, NodeReady, ProcessChanged, TermRun
 from cluster.telemetry.node_state import ProcessMetrics
 
@@ -185,7 +185,7 @@ class Host:
             self.handle_input(Froze(gap_us))
         for input in backlog:
             if world.turn_recorder is not None:
-                world.turn_recorder.note_input_dequeued(self)
+                world.turn_recorder.record_input_dequeued(self)
             self.handle_input(input)
         self._disarm_timer()
         self.handle_input(Tick())
@@ -211,7 +211,9 @@ class Host:
 
     def _report_process(self, state: str, reason: str) -> None:
         world = self._world
-        world.checker.emit(world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, reason)))
+        world.checker.notify_listener(
+            world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, reason))
+        )
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
@@ -224,7 +226,7 @@ class Host:
         elif len(self._backlog) < BACKLOG_MAX or type(input) in (Persisted, Retune):
             self._backlog.append(input)
             if self._world.turn_recorder is not None:
-                self._world.turn_recorder.note_input_queued(self)
+                self._world.turn_recorder.record_input_queued(self)
         else:
             return False
         return True
@@ -271,19 +273,19 @@ class Host:
         except Exception as error:
             raise InvariantViolation(NO_UNHANDLED_EXCEPTIONS, f"{self.node}: {_describe_exception(error)}") from error
         if turn_recorder is not None:
-            turn_recorder.set_effects(effects)
+            turn_recorder.record_effects(effects)
         for effect in effects:
             if type(effect) is SendPeer:
                 self.links[effect.to].send(effect.message)
             else:
                 _EFFECT_HANDLERS[type(effect)](self, effect)
-        if world.checker.changed:
+        if world.checker.is_state_check_due:
             world.checker.check_state(self)
         if replica.due_us < self._timer_due_us:
             self._arm_timer(replica.due_us)
 
     def _report(self, report: Report) -> None:
-        self._world.checker.report(self, report.event)
+        self._world.checker.check_node_event(self, report.event)
 
     def _persist(self, persist: Persist) -> None:
         self.disk.submit(persist)
@@ -294,7 +296,7 @@ class Host:
     def _send_reply(self, effect: SendReply) -> None:
         client = self._open_requests.pop(effect.token, None)
         if client is not None:
-            client.on_response(effect.token, effect.reply, self.node)
+            client.on_reply_sent(effect.token, effect.reply, self.node)
 
     def protocol_now(self) -> Micros:
         """Return the time on the node's clock, including its offset, skew and drift."""

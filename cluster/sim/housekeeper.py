@@ -65,7 +65,7 @@ class Housekeeper(Client):
             self._revision = 0
             self.rounds += reply.outcome == "ok"
             self._previous_generation, self._generation = self._generation, self._world.hot_keys.key_generation
-            self._world.call_later(HOUSEKEEPING_INTERVAL_US, self.begin, None)
+            self._world.call_later(HOUSEKEEPING_INTERVAL_US, self.start_next_operation, None)
             return
         if isinstance(operation, DeleteRange):
             self._removed_before = self._first_kept_generation

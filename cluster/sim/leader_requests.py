@@ -4,8 +4,8 @@ Each such command becomes a *request*, which stays open and is retried until it 
 
 Invariants:
 - As in a live lab, membership changes run one at a time, in the order in which they were requested.
-- The first attempt is made at once, and only a retry schedules a simulator event. A request that the leader accepts
-  immediately therefore adds no event to the run.
+- The first attempt is made at once, and only a retry schedules a callback. A request that the leader accepts
+  immediately therefore adds no step to the run.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from cluster.commands import model
 from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.types import Micros
+from cluster.sim.commands import send_to_leader
 from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_INTERVAL_US, LeaderCommand, LeaderRequest
 from cluster.telemetry.view import ClusterView
@@ -98,7 +99,7 @@ class LeaderRequests:
         if leader is not None:
             request.record_sent(leader)
             try:
-                self._world.send_to_leader(leader, request.command)
+                send_to_leader(self._world, leader, request.command)
             except UsageError as error:
                 request.record_rejected(str(error), temporary=isinstance(error, TemporarilyUnavailable))
             else:

@@ -19,7 +19,7 @@ from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.types import SECOND, Micros
 from cluster.faults.plan import LinkFault, decide
 from cluster.net.wire import PEER
-from cluster.sim.setup import SimEnvironment
+from cluster.sim.environment import SimEnvironment
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -87,7 +87,7 @@ class Link:
         world.last_event_id += 1
         heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
 
     def send_gossip(self, message: GossipMessage) -> None:
         """Send a gossip message as a datagram, without ordering."""
@@ -97,7 +97,7 @@ class Link:
         world = self._world
         world.call_later(self._latency_us + int(self._random() * self._jitter_us), self._deliver_gossip, message)
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
 
     def _send_faulty(self, message: Any, deliver: Callable[[Any], None], in_order: bool) -> None:
         fault = self.fault
@@ -118,7 +118,7 @@ class Link:
             world.last_event_id += 1
             heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
             if world.turn_recorder is not None:
-                world.turn_recorder.message_sent(self, message, world.last_event_id)
+                world.turn_recorder.record_message_sent(self, message, world.last_event_id)
 
     def _lose_before_sending(self, message: Any, reason: str) -> None:
         """Drop a message at the sender. `reason` is a value of `LostMessage.cause`."""
@@ -126,8 +126,8 @@ class Link:
         world.checker.dropped += 1
         world.last_event_id += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.last_event_id)
-            world.turn_recorder.message_lost(
+            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_lost(
                 world.last_event_id, "sender", reason, self.fault.lease if self.fault is not None else 0
             )
 
@@ -175,4 +175,4 @@ class Link:
         world = self._world
         world.checker.dropped += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.message_lost_on_arrival(self, dropped_by_user=dropped_by_user)
+            world.turn_recorder.record_loss_on_arrival(self, dropped_by_user=dropped_by_user)

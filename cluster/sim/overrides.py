@@ -1,6 +1,6 @@
 """Overrides: debugger actions tied to one step of a run, such as `before 877 drop m906` or `before 700 crash n3`.
 
-A *step* is one event of the simulation. `before 877 drop m906` drops message 906 just before step 877.
+A *step* runs one scheduled callback. `before 877 drop m906` drops message 906 just before step 877.
 
 Invariants:
 - Until the step of an override, the run is identical to the run without that override.
@@ -20,9 +20,10 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.commands import Command, model
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
-from cluster.sim.clients import SingleOperationClient
+from cluster.sim.clients import SingleOperationClient, to_client_operation
+from cluster.sim.commands import execute_command
 from cluster.sim.network import Link
-from cluster.sim.script_run import to_client_operation, unsupported_reason
+from cluster.sim.script_parsing import unsupported_reason
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -61,25 +62,25 @@ def parse_override(text: str) -> Override:
     return Override(int(found[1]), action)
 
 
-def _execute_command(world: World, command: Command) -> None:
+def _execute_user_command(world: World, command: Command) -> None:
     """Execute a lab command. A `put` or `get` starts an additional client."""
     if isinstance(command, model.Put | model.Get):
         # Derive the client number from the step, so that clients started at different steps do not collide.
         SingleOperationClient(
             world, _FIRST_USER_CLIENT_NUMBER + world.steps, to_client_operation(command), lambda reason: None
-        ).begin()
+        ).start_next_operation()
         return
     if why := unsupported_reason(command, world.setup.members):
         raise UsageError(why)
     if isinstance(command, model.Expect | model.Every):
         raise UsageError(f"{command.verb} works only in a script: use faultline sim --script")
-    world.execute_command(command)
+    execute_command(world, command)
 
 
 def apply_step_action(world: World, action: StepAction) -> None:
     """Apply an action now. Raise `UsageError` if that is impossible, as for a message that is not in flight."""
     if isinstance(action, LabCommand):
-        _execute_command(world, action.command)
+        _execute_user_command(world, action.command)
         return
     heap = world.event_queue
     at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message), None)

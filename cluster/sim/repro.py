@@ -14,13 +14,14 @@ import msgspec
 
 from cluster.check.violation import Violation
 from cluster.core.errors import NewerFormat, UsageError
+from cluster.sim.environment import sample_environment
 from cluster.sim.flight_recorder import record_run
 from cluster.sim.overrides import parse_override
 from cluster.sim.run import Outcome, run
 from cluster.sim.run_checker import RunListener
 from cluster.sim.schedule import iter_schedule
-from cluster.sim.script_run import compile_script
-from cluster.sim.setup import Setup, check_setup, sample_environment
+from cluster.sim.script_parsing import compile_script
+from cluster.sim.setup import Setup, check_setup
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
 

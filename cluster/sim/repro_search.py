@@ -1,7 +1,7 @@
-"""Finds a saved violation again after its repro file has stopped reproducing it.
+"""Searches for the violation of a repro file that no longer reproduces it.
 
-A change to the simulator or a protocol can make the stored seed produce a different run. The search then tries the
-stored setup with other seeds.
+After a change to the simulator or a protocol, the stored seed may produce a different run, even though the bug is still
+there. The search then runs the stored setup with other seeds.
 """
 
 from __future__ import annotations
@@ -20,36 +20,43 @@ SEARCH_STEPS_MAX: Final = 200_000  # per run
 
 
 class SearchResult(msgspec.Struct, frozen=True):
-    """The number of runs tried, and the first one that violated the same invariant, or None if none did."""
+    """The result of a search.
+
+    Attributes:
+        run_count: The number of runs tried.
+        violating_run: The first run that violated the repro's invariant, or None.
+    """
 
     runs: int
     found: Outcome | None
 
 
 def search_for_violation(repro: Repro, seeds: range) -> SearchResult:
-    """Run the repro's setup with its own seed and then with `seeds`, until the same checker reports a violation."""
-    runs = 0
-    for runs, setup in enumerate(_candidate_setups(repro.setup, seeds), 1):
+    """Try the repro's own seed and then `seeds`, until a run violates the same invariant as the repro."""
+    run_count = 0
+    for run_count, setup in enumerate(_iter_candidate_setups(repro.setup, seeds), 1):
         outcome = run(setup)
         if outcome.violation is not None and outcome.violation.check_name == repro.monitor:
-            return SearchResult(runs, outcome)
-    return SearchResult(runs, None)
+            return SearchResult(run_count, outcome)
+    return SearchResult(run_count, None)
 
 
-def _candidate_setups(stored: Setup, seeds: range) -> Iterator[Setup]:
-    """Yield the setups to try: the stored seed first, and then each of `seeds`.
-
-    Each seed is tried with the stored faults. If the stored run has an explicit fault schedule and no script, each of
-    `seeds` is also tried with random faults. Such a schedule was minimized for one seed, and rarely fits another.
-
-    The debugger's overrides are removed, because they refer to the step and message numbers of the stored run.
-    """
-    steps = stored.steps if stored.script else min(max(2 * stored.steps, STEPS_DEFAULT), SEARCH_STEPS_MAX)
-    same_faults = replace(stored, steps=min(steps, SEARCH_STEPS_MAX), overrides=(), script_revision=SCRIPT_REVISION)
+def _iter_candidate_setups(stored: Setup, seeds: range) -> Iterator[Setup]:
+    """Yield the setups to try, in order. A seed may be tried twice: with the stored faults, and with random ones."""
+    same_faults = _adapt_for_search(stored)
     random_faults = replace(same_faults, schedule=None, faults=tuple(FAULTS), calm=False, clients=0)
+    # An explicit schedule was minimized for the stored seed, and rarely triggers the bug with another seed.
+    needs_random_faults = stored.schedule is not None and not stored.script
     yield same_faults
     for seed in seeds:
         if seed != stored.seed:
             yield replace(same_faults, seed=seed)
-        if stored.schedule is not None and not stored.script:
+        if needs_random_faults:
             yield replace(random_faults, seed=seed)
+
+
+def _adapt_for_search(stored: Setup) -> Setup:
+    """Return the setup without the parts that fit only the stored run: its exact length and its debugger actions."""
+    steps = stored.steps if stored.script else max(2 * stored.steps, STEPS_DEFAULT)
+    # Debugger actions refer to the step and message numbers of the stored run.
+    return replace(stored, steps=min(steps, SEARCH_STEPS_MAX), overrides=(), script_revision=SCRIPT_REVISION)

@@ -76,7 +76,7 @@ def run_whole_script(setup: Setup) -> Outcome:
         simulation.advance(STEPS_MAX)
     outcome = build_outcome(simulation)
     script = simulation.world.script_run
-    if script is None or not script.has_raised_miss:
+    if script is None or not script.expectations.has_raised_miss:
         return outcome
     outcome = msgspec.structs.replace(outcome, exercised=copy(outcome.exercised))
     later_violation = None
@@ -110,7 +110,7 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         virtual_us=world.now,
         exercised=counters,
         trace_hash=world.trace_hasher.digest(),
-        schedule=world.applied_schedule() if violation is not None else (),
+        schedule=world.schedule_run.applied_lines() if violation is not None else (),
         violation=violation,
         at_step=world.steps if violation is not None else 0,
         unchecked_reason=world.checker.unchecked_reason,

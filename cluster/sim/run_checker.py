@@ -47,8 +47,7 @@ if TYPE_CHECKING:
     from cluster.sim.host import Host
     from cluster.sim.world import World
 
-# The node events that the monitors need.
-_MONITORED_REPORTS = frozenset(
+_MONITORED_NODE_EVENTS = frozenset(
     {
         RoleChanged,
         VoteDecided,
@@ -61,11 +60,11 @@ _MONITORED_REPORTS = frozenset(
     }
 )
 # The node events that trigger an extra check of the node's state. A live lab checks states only periodically.
-_REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
+_STATE_CHANGING_NODE_EVENTS = frozenset({RoleChanged, VoteDecided})
 _GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 # A node's state describes the end of its log as at most this many ranges of entries, each range with a single term.
-_TERM_RUNS_MAX = 12
+_TERM_RANGES_MAX = 12
 # *Hot keys* are the few keys that all clients share. Clients regularly move on to new ones, so only the newest keys
 # need their history, which bounds memory. Even the slowest operation finishes before its key is dropped.
 HOT_KEYS_KEPT = 24
@@ -94,13 +93,13 @@ class RunChecker:
         self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
         self.counters = RunCounters()
         self.dropped = 0
-        self.changed = False  # the current node's role or vote changed: check its state after this input
+        self.is_state_check_due = False  # the node that is handling an input has changed its role or vote
         self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
         self._last_forgotten_generation = -1
 
     # ---- node events --------------------------------------------------------------------------------------------
 
-    def emit(self, event: Event | HistoryLine) -> None:
+    def notify_listener(self, event: Event | HistoryLine) -> None:
         """Send an event to the listener only, bypassing the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
@@ -119,28 +118,28 @@ class RunChecker:
         if type(event) in _GOSSIP_MONITOR_EVENTS:
             self._world.gossip_checker.check_event(cast("Event", event))
 
-    def report(self, host: Host, report: ReplicaEvent) -> None:
+    def check_node_event(self, host: Host, node_event: ReplicaEvent) -> None:
         """Count an event from a node, and pass it to the listener and to any monitors that need it."""
-        kind = type(report)
-        if kind not in _MONITORED_REPORTS:
+        kind = type(node_event)
+        if kind not in _MONITORED_NODE_EVENTS:
             self.counters.snapshots += kind in _SNAPSHOTS
             if (
                 self._run_listener is not None
-                and (telemetry_event := to_telemetry_event(host.node, self._world.now, report)) is not None
+                and (telemetry_event := to_telemetry_event(host.node, self._world.now, node_event)) is not None
             ):
                 self._run_listener(telemetry_event)
             return
-        event = to_telemetry_event(host.node, self._world.now, report)
+        event = to_telemetry_event(host.node, self._world.now, node_event)
         if kind is Truncated:
             self.counters.truncations += 1
-        elif isinstance(report, RoleChanged) and report.role is Role.LEADER:
+        elif isinstance(node_event, RoleChanged) and node_event.role is Role.LEADER:
             self.counters.leader_changes += 1
-        elif isinstance(report, MembershipChanged):
-            self.counters.config_changes += report.committed
+        elif isinstance(node_event, MembershipChanged):
+            self.counters.config_changes += node_event.committed
         if event is not None:
             self.check_event(event)
-        if kind in _REPORTS_WITH_STATE:
-            self.changed = True
+        if kind in _STATE_CHANGING_NODE_EVENTS:
+            self.is_state_check_due = True
 
     def check_all_states(self, hosts: Iterable[Host]) -> None:
         """Send the states of the running nodes to the monitors."""
@@ -148,15 +147,15 @@ class RunChecker:
         first = True
         for host in hosts:
             if not host.paused:
-                self.check_state(host, even_if_unchanged=first)
+                self.check_state(host, skip_unchanged=not first)
                 first = False
 
-    def check_state(self, host: Host, *, even_if_unchanged: bool = True) -> None:
-        """Send a node's state to the monitors. Without `even_if_unchanged`, an unchanged non-leader may be skipped.
+    def check_state(self, host: Host, *, skip_unchanged: bool = False) -> None:
+        """Send a node's state to the monitors. `skip_unchanged` allows skipping an unchanged non-leader.
 
         Call this only after the node has finished handling an input, so that the monitors have all of its events.
         """
-        self.changed = False
+        self.is_state_check_due = False
         replica = host.replica
         if replica is None or replica.raft is None:
             return
@@ -167,8 +166,8 @@ class RunChecker:
         # Fast path for a run without a listener: fill in only the fields that the monitors read.
         raft = replica.raft.state
         world = self._world
-        leads = raft.role is Role.LEADER
-        runs = raft.log.runs(_TERM_RUNS_MAX)
+        is_leader = raft.role is Role.LEADER
+        runs = raft.log.runs(_TERM_RANGES_MAX)
         log = raft.log
         state_summary = (
             host.epoch,
@@ -182,7 +181,7 @@ class RunChecker:
             runs,
             host.disk.idle,
         )
-        if state_summary == host.last_checked_state and not leads and not even_if_unchanged:
+        if state_summary == host.last_checked_state and not is_leader and skip_unchanged:
             return
         if host.last_checked_state is None or host.last_checked_state[-2] is not runs:
             host.reported_term_runs = tuple([TermRun(first, term) for first, term in runs])
@@ -202,7 +201,7 @@ class RunChecker:
                 log.last_index,
                 host.reported_term_runs,
                 (),
-                replica.raft.quorum_age_us(now) if leads else -1,
+                replica.raft.quorum_age_us(now) if is_leader else -1,
                 -1,
                 0,
                 0,
@@ -234,11 +233,11 @@ class RunChecker:
         elif kind == "info":
             self.counters.unknown += 1
         if line.key.startswith(SLOT_PREFIX):
-            self.emit(line)
+            self.notify_listener(line)
             return  # a slot has one writer, and is checked by the auditor
         if kind == "invoke" and line.key not in self._recent_hot_keys:
             self._add_hot_key(line.key)
-        self.emit(line)
+        self.notify_listener(line)
         for check in self._history_checks:
             violation = check(line)
             if violation is not None:

@@ -14,8 +14,9 @@ from types import MappingProxyType
 from cluster.commands import Command, parse, parse_script
 from cluster.commands.quantities import write_duration
 from cluster.core.types import MS, SECOND, Micros
+from cluster.sim.environment import SimEnvironment
 from cluster.sim.rng import SeededRng
-from cluster.sim.setup import Setup, SimEnvironment, runs_gossip_checks
+from cluster.sim.setup import Setup, runs_gossip_checks
 
 TimedCommand = tuple[Micros, Command]
 # A generated fault is one or more commands, each with its delay after the start of the previous one.
@@ -28,7 +29,7 @@ def iter_schedule(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCo
     """Yield the faults in time order. A generated schedule is infinite."""
     if setup.schedule is not None:
         yield from parse_script("\n".join(setup.schedule), "schedule")
-    elif environment.faults:
+    elif environment.fault_kinds:
         yield from _generate_faults(setup, environment)
 
 
@@ -46,7 +47,7 @@ def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[Time
     now: Micros = _FIRST_FAULT_US
     while True:
         now += rng.long_tailed_us(environment.fault_gap_us)
-        kind = rng.choice(environment.faults)
+        kind = rng.choice(environment.fault_kinds)
         at_us = now
         for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_duration_us)):
             at_us += wait_us

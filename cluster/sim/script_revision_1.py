@@ -15,10 +15,12 @@ ones. The differences from the current rules, in `script_run`, are:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.commands import model
 from cluster.core.types import Micros
+from cluster.sim.commands import execute_command
 from cluster.sim.script_run import Execution, ScriptRun
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
@@ -52,6 +54,8 @@ class _Revision1Check(ExpectationCheck):
 class Revision1ScriptRun(ScriptRun):
     """A running script that follows the rules of revision 1."""
 
+    _counts_own_puts_as_writes = False
+
     def __init__(self, world: World, script: Sequence[str]) -> None:
         super().__init__(world, script)
         expected = [line.command.condition for line in self._lines if isinstance(line.command, model.Expect)]
@@ -69,15 +73,15 @@ class Revision1ScriptRun(ScriptRun):
         command = execution.command
         if isinstance(command, model.Expect):
             roster = build_roster(self._view)
-            self._open_expectation(_Revision1Check(command.resolved(roster), roster, self._world.now), execution)
+            check = _Revision1Check(command.resolved(roster), roster, self._world.now)
+            # A repetition has no fault id in revision 1.
+            repetition_id = 0 if self._is_repeated(execution) else None
+            self.expectations.open(check, partial(self._record_result, execution), repetition_id)
         elif isinstance(command, model.Put | model.Get):
             self._start_operation(command, execution)
         else:
-            self._world.execute_command(command)
-            self._record(execution, CommandResult(CommandOutcome.DONE, command.canonical()))
-
-    def _record_script_write(self) -> None:
-        """Do nothing: in revision 1, a script's own `put` does not count as a write."""
+            execute_command(self._world, command)
+            self._record_result(execution, CommandResult(CommandOutcome.DONE, command.canonical()))
 
 
 def _duration_us(command: model.Command) -> Micros:

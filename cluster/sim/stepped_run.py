@@ -1,6 +1,6 @@
 """A simulation that the caller advances by any number of steps at a time.
 
-A *step* is one event of the simulation. A run has three phases: random faults, the rest of the user's script, and
+A *step* runs one scheduled callback. A run has three phases: random faults, the rest of the user's script, and
 recovery. In recovery all faults are healed, and the cluster must elect a leader and respond to the final reads, which
 must find every acknowledged write. In a run with gossip checks, the gossip state must then converge.
 
@@ -21,7 +21,8 @@ from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
 from cluster.sim.overrides import apply_step_action, format_override, parse_override
 from cluster.sim.run_checker import RunListener, ViolationFound
-from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks, uses_live_gossip_rate
+from cluster.sim.run_policy import uses_live_gossip_rate
+from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import CheckStatusChanged, LabClosed
@@ -86,9 +87,9 @@ class SteppedRun:
             violation_event = CheckStatusChanged(
                 world.now, found.violation.check_name, "violated", found.violation.evidence, 1, found.violation.detail
             )
-            world.checker.emit(violation_event)
+            world.checker.notify_listener(violation_event)
             if world.turn_recorder is not None:
-                world.turn_recorder.add_event(violation_event)
+                world.turn_recorder.record_external_event(violation_event)
                 world.turn_recorder.end_run()
             self._end_run()
         finally:
@@ -104,13 +105,13 @@ class SteppedRun:
         overrides = self._overrides
         while overrides and overrides[0].before == world.steps + 1:
             if world.turn_recorder is not None:
-                world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
+                world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
             apply_step_action(world, overrides.popleft().action)
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 
     def _end_run(self) -> None:
         self.is_finished = True
-        self.world.checker.emit(LabClosed(self.world.now, True, "the run finished"))
+        self.world.checker.notify_listener(LabClosed(self.world.now, True, "the run finished"))
 
     def _run_steps(self, steps: int) -> None:
         world = self.world
@@ -119,8 +120,8 @@ class SteppedRun:
             world.run(steps)
             return
         for _ in range(steps):
-            at_us, number, _, _ = world.event_queue[0]
-            turn_recorder.begin_step(world.steps + 1, number, at_us)
+            at_us, callback_id, _, _ = world.event_queue[0]
+            turn_recorder.begin_step(world.steps + 1, callback_id, at_us)
             world.run(1)
 
     def _run_phases(self) -> Iterator[int]:
@@ -134,7 +135,7 @@ class SteppedRun:
         while world.script_run is not None and not world.script_run.is_finished:
             yield _STEPS_BETWEEN_CHECKS
         if world.turn_recorder is not None:
-            world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
+            world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
         auditor = _start_recovery(world)
         # Gossip at the live rate does not count against the limit: tuned up, it alone could exhaust it.
         is_gossip_exempt = world.setup.gossip_revision > 1 and uses_live_gossip_rate(world.setup)
@@ -158,10 +159,10 @@ def _start_recovery(world: World) -> Auditor:
     """Stop the clients, heal all faults, and start the auditor, which is the client that sends the final reads."""
     for client in (*world.clients, world.housekeeper):
         client.stopped = True
-    world.heal()
+    world.stop_fault_injection()
     if runs_gossip_checks(world.setup):
         world.tuner.stop_key_workload()
         world.gossip_checker.begin_convergence_check()
     auditor = Auditor(world)
-    auditor.begin()
+    auditor.start_next_operation()
     return auditor

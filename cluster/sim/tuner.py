@@ -1,10 +1,8 @@
-"""Changes the protocol settings of the nodes while a simulation runs.
+"""Changes the `Policy` of the nodes while a simulation runs.
 
-A *tuning* is the change that one `tune` command makes to settings such as the gossip interval. Each command comes from
-a *client*, such as a script, and `undo` reverts that client's newest tuning. As in a live lab, `heal` ends only faults
-and leaves tunings in force.
-
-The current settings are kept in `World.policy`, so a node that restarts gets them too.
+A policy holds all protocol settings, including the flags for injected bugs and for the gossip test workload. The policy
+in force, `World.policy`, is a *base policy* with the changes of all `tune` commands applied on top. `undo` reverts one
+`tune` command. As in a live lab, `heal` reverts none.
 """
 
 from __future__ import annotations
@@ -24,22 +22,23 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 
-class _AppliedTuning(NamedTuple):
+class _ActiveTune(NamedTuple):
+    """A `tune` command that has not been undone. `issuer` is its source, such as the user's script."""
+
     changes: tuple[TuningChange, ...]
-    client_name: str
-    newest_fault_id: int  # the id of the newest fault that was active when the tuning was applied, or 0
+    issuer: str
+    newest_fault_id: int  # the id of the newest fault that was active when the command ran, or 0
 
 
 class Tuner:
-    """Applies and reverts changes to the protocol settings of one simulated cluster."""
+    """Keeps `World.policy` and the running nodes up to date. A node that restarts reads `World.policy`."""
 
     def __init__(self, world: World) -> None:
         self._world = world
-        # The settings without any `tune` command. Only `stop_key_workload` and `fix_bugs` change them.
-        self._base = world.policy
-        self._tunings: list[_AppliedTuning] = []
+        self._base_policy = world.policy
+        self._active_tunes: list[_ActiveTune] = []
 
-    def tune(self, command: model.Tune, client_name: str) -> str:
+    def tune(self, command: model.Tune, issuer: str) -> str:
         """Execute `tune` and describe the result. Raise `UsageError`, and change nothing, if it is invalid."""
         world = self._world
         before = Tuning.from_policy(world.policy)
@@ -48,35 +47,35 @@ class Tuner:
         policy = with_tuning(world.policy, command.changes)
         after = Tuning.from_policy(policy)
         check_interval_fits_timeout(before, after)
-        newest_fault_id = max((lease.id for lease in world.leases.active()), default=0)
-        self._tunings.append(_AppliedTuning(command.changes, client_name, newest_fault_id))
-        changed = self._change_tuning(policy, command.changes, "tune", client_name)
+        newest_fault_id = max((fault.id for fault in world.leases.active()), default=0)
+        self._active_tunes.append(_ActiveTune(command.changes, issuer, newest_fault_id))
+        changed = self._report_and_broadcast(policy, command.changes, "tune", issuer)
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
-    def undo(self, client_name: str) -> str | None:
-        """Revert the client's newest tuning and describe the result.
+    def undo(self, issuer: str) -> str | None:
+        """Revert the issuer's newest `tune` command and describe the result.
 
-        Return None if the client has no tuning, or if it has a newer active fault, which must be undone first.
+        Return None if there is none, or if the issuer has a newer active fault, which must be undone first.
         """
-        own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
-        fault = self._world.leases.newest_of(client_name)
-        if not own or (fault is not None and fault.id > self._tunings[own[-1]].newest_fault_id):
+        own = [index for index, tune in enumerate(self._active_tunes) if tune.issuer == issuer]
+        fault = self._world.leases.newest_of(issuer)
+        if not own or (fault is not None and fault.id > self._active_tunes[own[-1]].newest_fault_id):
             return None
-        undone = self._tunings.pop(own[-1])
-        changed = self._change_tuning(self._tuned_base(), undone.changes, "undo", client_name)
+        undone = self._active_tunes.pop(own[-1])
+        changed = self._report_and_broadcast(self._build_effective_policy(), undone.changes, "undo", issuer)
         return f"tuning reverted: {changed or 'no value changed'}"
 
     def stop_key_workload(self) -> None:
-        """Stop the test workload in which the nodes keep setting and deleting gossip keys."""
-        self._base = replace(self._base, gossip=replace(self._base.gossip, key_workload_rounds=0))
-        self._retune_nodes(self._tuned_base())
+        """Turn off, in the base policy, the test workload in which nodes keep setting and deleting gossip keys."""
+        self._base_policy = replace(self._base_policy, gossip=replace(self._base_policy.gossip, key_workload_rounds=0))
+        self._broadcast_policy(self._build_effective_policy())
 
     def fix_bugs(self) -> None:
-        """Fix the injected bugs in all current and future processes, for the debugger's `blame` command."""
+        """Turn off the injected bugs in the base policy, so that the debugger can test if they caused a failure."""
         world = self._world
         for name in world.setup.mistakes:
-            self._base = with_setting(self._base, name, "on" if bug_settings()[name] == "off" else "off")
-        world.policy = self._tuned_base()
+            self._base_policy = with_setting(self._base_policy, name, "on" if bug_settings()[name] == "off" else "off")
+        world.policy = self._build_effective_policy()
         for host in world.hosts.values():
             # Modify the node directly instead of sending it a `Retune` input: `blame` requires the fix to be the only
             # change to the run.
@@ -85,21 +84,21 @@ class Tuner:
                 host.replica.gossip.retune(world.policy.gossip)
                 host.replica.detector.retune(world.policy.detect, host.protocol_now())
 
-    def _tuned_base(self) -> Policy:
-        """Return the untuned settings, with all tunings that are still in force applied."""
-        return with_tuning(self._base, (change for tuning in self._tunings for change in tuning.changes))
+    def _build_effective_policy(self) -> Policy:
+        """Apply the changes of the active `tune` commands to the base policy."""
+        return with_tuning(self._base_policy, (change for tune in self._active_tunes for change in tune.changes))
 
-    def _change_tuning(self, policy: Policy, changes: tuple[TuningChange, ...], cause: str, client_name: str) -> str:
+    def _report_and_broadcast(self, policy: Policy, changes: tuple[TuningChange, ...], cause: str, issuer: str) -> str:
         """Switch to `policy`, report the change and describe it. `cause` is the command: "tune" or "undo"."""
         world = self._world
         before = Tuning.from_policy(world.policy)
         after = Tuning.from_policy(policy)
-        world.checker.check_event(TuningChanged(world.now, after, cause, client_name, changes))
-        self._retune_nodes(policy)
+        world.checker.check_event(TuningChanged(world.now, after, cause, issuer, changes))
+        self._broadcast_policy(policy)
         return before.describe_change(after)
 
-    def _retune_nodes(self, policy: Policy) -> None:
-        """Make `policy` the current settings, and send it to every node."""
+    def _broadcast_policy(self, policy: Policy) -> None:
+        """Put `policy` in force, and send it to every node."""
         self._world.policy = policy
         for host in self._world.hosts.values():
             host.deliver(Retune(policy.gossip, policy.detect))

@@ -41,16 +41,16 @@ if TYPE_CHECKING:
     from cluster.sim.network import Link
 
 
-class _RecordedNode:
-    """The last recorded state of a node, and the ids of the inputs that are queued while it is paused."""
+class _HostState:
+    """What the recorder remembers about one host between its turns."""
 
-    __slots__ = ("epoch", "fields", "gossip_tracer", "queued")
+    __slots__ = ("gossip_tracer", "process_epoch", "queued_input_ids", "raft_fields")
     gossip_tracer: GossipTracer  # of the current process
 
     def __init__(self) -> None:
-        self.fields = FieldTracker()
-        self.epoch = 0
-        self.queued: deque[int] = deque()
+        self.raft_fields = FieldTracker()
+        self.process_epoch = 0  # differs from `Host.epoch` after a restart
+        self.queued_input_ids: deque[int] = deque()  # while the process is paused
 
 
 class TurnRecorder:
@@ -60,15 +60,15 @@ class TurnRecorder:
     node) call the other methods as they handle messages and inputs.
 
     Attributes:
-        times: The simulation time of each step in microseconds, indexed by step number.
+        step_times_us: The simulation time of each step, indexed by step number.
     """
 
     def __init__(self, on_record: Callable[[Record], None]) -> None:
         self._on_record = on_record
-        self.times = array("q", (0,))  # the time of each step, in microseconds
-        self._step = self._event_id = 0
+        self.step_times_us = array("q", (0,))
+        self._step = self._callback_id = 0
         self._now: Micros = 0
-        self._nodes: dict[NodeId, _RecordedNode] = {}
+        self._hosts: dict[NodeId, _HostState] = {}
         self._process_states: dict[NodeId, str] = {}
         self._in_flight: dict[int, str] = {}  # message id -> kind
         self._dequeued_input = 0  # the id of the queued input that a resumed node handles next
@@ -83,24 +83,26 @@ class TurnRecorder:
         self._sent: list[SentMessage] = []
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
-    def begin_step(self, step: int, event_id: int, now: Micros) -> None:
-        """Start step number `step` at time `now`.
+    def begin_step(self, step: int, callback_id: int, now: Micros) -> None:
+        """Start step number `step`, which runs the callback `callback_id` at time `now`."""
+        self._begin(step, callback_id, now)
+        self.step_times_us.append(now)
 
-        `event_id` identifies the scheduled callback that the step runs, and is unrelated to `ExternalEvent`. Pass 0 to
-        record work that no callback does and that precedes the step, such as a debugger action.
-        """
+    def begin_actions_before_step(self, step: int, now: Micros) -> None:
+        """Attribute to `step` the work that is done just before it, such as a debugger action."""
+        self._begin(step, 0, now)
+
+    def _begin(self, step: int, callback_id: int, now: Micros) -> None:
         self.flush()
-        if event_id:
-            self.times.append(now)
         self._step = step
-        self._event_id = event_id
+        self._callback_id = callback_id
         self._now = now
 
     def end_run(self) -> None:
-        """Finish recording, and make sure that `times` has an entry for the last step."""
+        """Finish recording, and make sure that `step_times_us` has an entry for the last step."""
         # The entry is missing if the run ended just before that step, during a debugger action or the final heal.
-        if self._step == len(self.times):
-            self.times.append(self._now)
+        if self._step == len(self.step_times_us):
+            self.step_times_us.append(self._now)
 
     def flush(self) -> None:
         """Pass the pending records to `on_record`: first the current turn, if any, then the other types of record."""
@@ -119,7 +121,7 @@ class TurnRecorder:
             reports += tuple(self._gossip_reports)
             self._gossip_reports = ()
             writes = tuple([effect.token for effect in effects if type(effect) is Persist])
-            changed = self._nodes[host.node].fields.update(read_fields(replica), self._ahead_us)
+            changed = self._hosts[host.node].raft_fields.update(read_fields(replica), self._ahead_us)
             self._on_record(
                 Turn(
                     self._step,
@@ -145,45 +147,45 @@ class TurnRecorder:
     def begin_turn(self, host: Host, input: ReplicaInput) -> None:
         """Start recording a node's handling of one input."""
         self.flush()
-        recorded_node = self._nodes.setdefault(host.node, _RecordedNode())
+        host_state = self._hosts.setdefault(host.node, _HostState())
         self._host = host
         self._input = input
         self._ahead_us = host.protocol_now() - self._now
         # A message has the id of the callback that delivers it, so the trigger also identifies the message.
-        self._trigger = self._dequeued_input or self._event_id
+        self._trigger = self._dequeued_input or self._callback_id
         self._dequeued_input = 0
         self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
-        if recorded_node.epoch != host.epoch:
-            recorded_node.epoch = host.epoch
+        if host_state.process_epoch != host.epoch:
+            host_state.process_epoch = host.epoch
             self._input_kind = START
             assert host.replica is not None, "a node that handles an input is running"
-            recorded_node.gossip_tracer = GossipTracer(host.replica, is_new_process=True)
+            host_state.gossip_tracer = GossipTracer(host.replica, is_new_process=True)
 
-    def set_effects(self, effects: Sequence[Effect]) -> None:
+    def record_effects(self, effects: Sequence[Effect]) -> None:
         """Record the effects of the current turn: the actions that the node requested, such as disk writes."""
         assert self._host is not None, "`begin_turn` came first"
         self._effects = effects
-        tracer = self._nodes[self._host.node].gossip_tracer
+        tracer = self._hosts[self._host.node].gossip_tracer
         self._gossip_reports = tracer.trace_turn(self._input, effects, self._now + self._ahead_us)
 
-    def note_input_queued(self, host: Host) -> None:
-        """Note that the input of the current step is queued, because `host` is paused."""
-        self._nodes[host.node].queued.append(self._event_id)
+    def record_input_queued(self, host: Host) -> None:
+        """Record that the input of the current step is queued, because `host` is paused."""
+        self._hosts[host.node].queued_input_ids.append(self._callback_id)
 
-    def note_input_dequeued(self, host: Host) -> None:
-        """Note that the resumed `host` is about to handle its oldest queued input."""
-        self._dequeued_input = self._nodes[host.node].queued.popleft()
+    def record_input_dequeued(self, host: Host) -> None:
+        """Record that the resumed `host` is about to handle its oldest queued input."""
+        self._dequeued_input = self._hosts[host.node].queued_input_ids.popleft()
 
     def record_queued_inputs_lost(self, host: Host) -> None:
         """Record the queued messages of a crashed process as lost."""
         self.flush()
-        queued = self._nodes[host.node].queued
+        queued = self._hosts[host.node].queued_input_ids
         for message_id in queued:
             if message_id in self._in_flight:
-                self.message_lost(message_id, "receiver", "down", 0)
+                self.record_message_lost(message_id, "receiver", "down", 0)
         queued.clear()
 
-    def add_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
+    def record_external_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
         """Record a change in a fault, a check or a process as an `ExternalEvent`."""
         previous_state = ""
         if isinstance(event, ProcessChanged):
@@ -193,7 +195,7 @@ class TurnRecorder:
 
     # ---- links --------------------------------------------------------------------------------------------------
 
-    def message_sent(self, link: Link, message: RaftMessage | GossipMessage, message_id: int) -> None:
+    def record_message_sent(self, link: Link, message: RaftMessage | GossipMessage, message_id: int) -> None:
         """Add a message to the current turn, and track it until it is handled or lost."""
         kind = self._in_flight[message_id] = message_kind(
             message, is_heartbeat=link.source.handling_heartbeat or not getattr(message, "entries", True)
@@ -202,23 +204,23 @@ class TurnRecorder:
             SentMessage(message_id, self._step, self._now, link.source.node, link.target.node, kind, message)
         )
 
-    def message_lost_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
+    def record_loss_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
         """Record the loss of the current step's message. `dropped_by_user` means the debugger's `drop` command."""
         if dropped_by_user:
-            why = "dropped"
+            cause = "dropped"
         elif link.cut:
-            why = "cut"
+            cause = "cut"
         else:
-            why = "down" if link.target.replica is None else "full"
-        self.message_lost(
-            self._event_id, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0
+            cause = "down" if link.target.replica is None else "full"
+        self.record_message_lost(
+            self._callback_id, "receiver", cause, link.fault.lease if cause == "cut" and link.fault is not None else 0
         )
 
-    def message_lost(self, message_id: int, location: str, cause: str, fault: int) -> None:
+    def record_message_lost(self, message_id: int, location: str, cause: str, fault_id: int) -> None:
         """Record the loss of a message.
 
-        `location` is "sender" or "receiver", `cause` is a code such as "down" (see `LostMessage`), and `fault` is the
-        id of the responsible fault, or 0.
+        `location` is "sender" or "receiver", `cause` is a code such as "down" (see `LostMessage`), and `fault_id`
+        identifies the responsible fault, or is 0.
         """
         del self._in_flight[message_id]
-        self._records_after_turn.append(LostMessage(message_id, self._step, self._now, location, cause, fault))
+        self._records_after_turn.append(LostMessage(message_id, self._step, self._now, location, cause, fault_id))

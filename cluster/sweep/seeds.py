@@ -34,8 +34,10 @@ from cluster.commands.script import ScriptLine
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.sim.counters import RunCounters
+from cluster.sim.environment import sample_environment
 from cluster.sim.run import Outcome, run_whole_script
-from cluster.sim.setup import Setup, build_policy, sample_environment
+from cluster.sim.run_policy import build_policy
+from cluster.sim.setup import Setup
 from cluster.sim.shrink import RUNS_MAX, shrink
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
 from cluster.telemetry.script.results import LineResult
@@ -333,7 +335,7 @@ def _sampled_conditions(setup: Setup) -> dict[str, object]:
         "lease_reads": sampled.lease_reads,
         "election_min_us": raft.election_min_us,
         "election_max_us": raft.election_max_us,
-        "fault_kinds": list(sampled.faults),
+        "fault_kinds": list(sampled.fault_kinds),
         "fault_gap_us": sampled.fault_gap_us,
         "fault_length_us": sampled.fault_duration_us,
         "gossip_interval_us": policy.gossip.interval_us,

@@ -6,8 +6,10 @@ import pytest
 
 from cluster.core.detect.phi import silence_limit_us
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.sim.environment import sample_environment
 from cluster.sim.run import run
-from cluster.sim.setup import Setup, build_policy, sample_environment
+from cluster.sim.run_policy import build_policy
+from cluster.sim.setup import Setup
 from cluster.telemetry.events import SuspicionChanged
 
 FROM_US: Micros = 3 * SECOND

@@ -14,8 +14,9 @@ from cluster.sim.blame import find_culprit_step
 from cluster.sim.debugger import Debugger
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
-from cluster.sim.script_run import compile_script
-from cluster.sim.setup import STEPS_MAX, Setup, check_setup, uses_live_gossip_rate, without_bugs
+from cluster.sim.run_policy import uses_live_gossip_rate
+from cluster.sim.script_parsing import compile_script
+from cluster.sim.setup import STEPS_MAX, Setup, check_setup, without_bugs
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import gossip_invariants as names
 from cluster.telemetry.events import RumourLearned, SuspicionChanged, TuningChanged

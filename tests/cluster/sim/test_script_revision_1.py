@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.sim.run import run
-from cluster.sim.script_run import compile_script
+from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup
 
 SETUP = Setup(seed=4, nodes=3, steps=1, faults=(), calm=True, clients=1, think_us=400_000)

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
-from cluster.sim.script_run import compile_script
+from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import process_pool_engine, sweep
 from tests.marks import exhaustive_except

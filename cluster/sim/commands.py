@@ -1,0 +1,107 @@
+"""Executes lab commands, such as `crash leader` or `heal`, on a simulated cluster.
+
+The *issuer* is the source of a command: the fault schedule, or the user through a script or the debugger. `undo`
+reverts only that issuer's changes. A command that the cluster's state does not allow raises `UsageError`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cluster.commands import Command, display_command, model
+from cluster.commands.command import BaseCommand
+from cluster.commands.roster import Roster
+from cluster.core.errors import UsageError
+from cluster.core.types import NodeId
+from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
+
+if TYPE_CHECKING:
+    from cluster.sim.world import World
+
+SCHEDULE_ISSUER = "seed"
+USER_ISSUER = "script"
+NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or tuning changes"
+
+
+def execute_command(world: World, command: Command, issuer: str = USER_ISSUER) -> None:
+    """Execute any command that takes effect immediately."""
+    roster = world.roster()
+    match command.resolved(roster):
+        case model.Heal() as heal:
+            _heal(world, heal)
+        case model.Undo():
+            _undo(world, issuer)
+        case model.Restart(targets=targets):
+            world.fault_injector.restart(tuple(node for node in targets if node in roster.down))
+        case model.Resume() as resume:
+            world.fault_injector.resume(resume, roster)
+        case model.Rumour(text=text):
+            _start_rumour(world, text, roster)
+        case model.Tune() as tune:
+            world.tuner.tune(tune, issuer)
+        case model.Wipe() as wipe:
+            world.fault_injector.wipe(wipe, USER_ISSUER)
+        case model.Workload(rate=rate):
+            world.set_workload(rate)
+        case _:
+            execute_fault_or_leader_command(world, command, issuer)
+
+
+def execute_fault_or_leader_command(world: World, command: Command, issuer: str) -> None:
+    """Start a fault, or send a `LeaderCommand` to the leader. Reject any other command."""
+    roster = world.roster()
+    resolved = command.resolved(roster)
+    if isinstance(resolved, model.Fault):
+        world.fault_injector.start(resolved, roster, issuer)
+    elif isinstance(resolved, LeaderCommand):
+        send_to_leader(world, roster.leader, resolved)
+    else:
+        world.trace_hasher.add((world.now, resolved.verb))
+        raise UsageError(f"{display_command(command.verb)} is not a fault")
+
+
+def send_to_leader(world: World, leader: NodeId | None, command: LeaderCommand) -> None:
+    """Send a leadership transfer or a membership change to the leader, which may reject it."""
+    world.trace_hasher.add((world.now, command.verb))
+    if leader is None:
+        raise UsageError("there is no leader")
+    added = added_nodes(command)
+    if not world.hosts.keys() >= set(added):
+        raise UsageError(f"a simulation cannot create nodes: increase --nodes to include {', '.join(added)}")
+    verb, argument = encode_order(command)
+    world.hosts[leader].send_command(verb, argument)
+    world.checker.counters.transfers += isinstance(command, model.Transfer)
+
+
+def added_nodes(command: BaseCommand) -> tuple[NodeId, ...]:
+    """Return the nodes that an `add` or `replace` command brings into the cluster, or () for any other command."""
+    if isinstance(command, model.Add):
+        return command.nodes
+    return (command.node,) if isinstance(command, model.Replace) else ()
+
+
+def _heal(world: World, command: model.Heal) -> None:
+    """End the faults that the command selects."""
+    faults = world.leases.matching(command)
+    if not faults and command.targets:
+        raise UsageError(f"no fault affects {', '.join(command.targets)}")
+    for fault in faults:
+        world.fault_injector.end(fault.id, "healed")
+
+
+def _undo(world: World, issuer: str) -> None:
+    """Revert the issuer's newest fault or `tune` command."""
+    if world.tuner.undo(issuer) is not None:
+        return
+    newest = world.leases.newest_of(issuer)
+    if newest is None:
+        raise UsageError(NOTHING_TO_UNDO)
+    world.fault_injector.end(newest.id, "healed")
+
+
+def _start_rumour(world: World, text: str, roster: Roster) -> None:
+    """Give one running node a text to spread by gossip."""
+    running = roster.running
+    if not running:
+        raise UsageError("no node is running to receive the rumor")
+    world.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")

@@ -1,0 +1,83 @@
+"""Derives the conditions of a simulated run from its seed: the latencies, the client load and the fault kinds.
+
+The conditions vary by seed because a few faults on a fast network find different bugs than all faults on a slow one
+("swarm testing", Groce et al. 2012).
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.types import MS, Micros
+from cluster.sim.rng import SeededRng
+from cluster.sim.setup import CLOCK_FAULTS, FAULTS, Setup
+
+
+class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):
+    """The network, disk, workload and fault parameters that are derived from a seed."""
+
+    latency_us: Micros  # one way
+    jitter_us: Micros  # uniform jitter, added to the latency
+    slow_message_share: float  # the fraction of messages with a much longer delay
+    in_order: bool  # whether a link delivers in order, like a TCP connection
+    disk_write_us: Micros  # the typical duration of a synced write
+    batch_window_us: Micros  # how long a node collects client requests into a batch; 0 disables batching
+    snapshot_every: int  # entries between two snapshots
+    snapshot_trailing: int  # entries that stay in the log after a snapshot
+    clients: int
+    think_us: Micros
+    lease_reads: bool  # whether clients send lease reads; off with clock faults, which can make such reads stale
+    fault_kinds: tuple[str, ...]  # a subset of those that the setup allows
+    fault_gap_us: Micros  # the typical time between two faults
+    fault_duration_us: Micros  # the typical duration of a fault
+
+
+def sample_environment(setup: Setup) -> SimEnvironment:
+    """Derive the environment from the seed, then apply the values that the setup sets explicitly."""
+    rng = SeededRng(setup.seed, "surroundings")
+    latency_us = rng.choice((60, 200, 200, 1_000, 5_000))
+    sampled = SimEnvironment(
+        latency_us=latency_us,
+        jitter_us=latency_us * rng.choice((1, 2, 8)),
+        slow_message_share=rng.choice((0.0, 0.0, 0.01, 0.05)),
+        in_order=rng.chance(0.5),
+        disk_write_us=rng.choice((40, 300, 300, 2_000, 10_000)),
+        batch_window_us=rng.choice((0, 0, 500)),
+        snapshot_every=rng.choice((40, 150, 10_000)),
+        snapshot_trailing=rng.choice((0, 15, 100)),
+        clients=rng.between(1, 6),
+        think_us=rng.choice((2 * MS, 10 * MS, 30 * MS, 100 * MS, 400 * MS)),
+        lease_reads=_are_clocks_unfaulted(setup),
+        fault_kinds=_sample_fault_kinds(setup),
+        fault_gap_us=rng.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
+        fault_duration_us=rng.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
+    )
+    if setup.calm:
+        sampled = msgspec.structs.replace(
+            sampled,
+            latency_us=200,
+            jitter_us=100,
+            slow_message_share=0.0,
+            in_order=True,
+            disk_write_us=100,
+            batch_window_us=0,
+        )
+    return msgspec.structs.replace(
+        sampled, clients=setup.clients or sampled.clients, think_us=setup.think_us or sampled.think_us
+    )
+
+
+def _are_clocks_unfaulted(setup: Setup) -> bool:
+    """Return whether the run has none of the `CLOCK_FAULTS`."""
+    sampled = _sample_fault_kinds(setup) if setup.schedule is None else setup.schedule
+    return not any(clock in line for line in (*sampled, *setup.script) for clock in CLOCK_FAULTS)
+
+
+def _sample_fault_kinds(setup: Setup) -> tuple[str, ...]:
+    """Pick a random subset of the allowed fault kinds. It is empty only if no kind is allowed."""
+    rng = SeededRng(setup.seed, "mix")
+    share = rng.choice((0.3, 0.6, 1.0))
+    # Sample for every kind, allowed or not, so that excluding one kind does not change the choice of the others.
+    rolls = {fault: rng.random() for fault in FAULTS}
+    kept = tuple(fault for fault in setup.faults if rolls[fault] < share)
+    return kept or tuple(sorted(setup.faults, key=rolls.__getitem__)[:1])

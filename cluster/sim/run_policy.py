@@ -1,0 +1,72 @@
+"""Builds the protocol settings (`Policy`) with which the nodes of a simulated run start."""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.commands import model
+from cluster.commands.script import parse_script
+from cluster.commands.settings import with_bugs
+from cluster.commands.tuning import with_tuning
+from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
+from cluster.core.gossip.machine import DELTA_HEAD_BYTES_MAX
+from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
+from cluster.core.types import MS, SECOND, Micros
+from cluster.sim.environment import SimEnvironment
+from cluster.sim.rng import SeededRng
+from cluster.sim.setup import Setup, runs_gossip_checks
+from cluster.telemetry.script.schedule import executed_command
+
+# A run that does not depend on gossip saves steps by gossiping rarely, with a failure detector that is scaled to match.
+_SLOW_GOSSIP_INTERVAL_US: Micros = SECOND
+_SLOW_DETECTOR = DetectPolicy(
+    std_floor_us=_SLOW_GOSSIP_INTERVAL_US * 3 // 10,
+    acceptable_pause_us=_SLOW_GOSSIP_INTERVAL_US * 3 // 2,
+    first_estimate_us=_SLOW_GOSSIP_INTERVAL_US,
+    timeout_us=_SLOW_GOSSIP_INTERVAL_US * 10,
+)
+
+
+def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
+    """Build the protocol settings of the nodes, including the injected bugs and `Setup.tuning`."""
+    raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
+    if setup.election_us is not None:
+        lower, upper = setup.election_us
+        # The heartbeat interval is a third of the shortest election timeout.
+        raft = msgspec.structs.replace(raft, heartbeat_us=lower // 3, election_min_us=lower, election_max_us=upper)
+    if runs_gossip_checks(setup):
+        policy = Policy(raft=raft, gossip=_sample_gossip_policy(setup))
+    elif uses_live_gossip_rate(setup):
+        policy = Policy(raft=raft)
+    else:
+        policy = Policy(raft=raft, gossip=GossipPolicy(interval_us=_SLOW_GOSSIP_INTERVAL_US), detect=_SLOW_DETECTOR)
+    return with_tuning(with_bugs(policy, setup.mistakes), setup.tuning)
+
+
+def _sample_gossip_policy(setup: Setup) -> GossipPolicy:
+    """Build the settings for a run that tests gossip, with random limits that exercise rare code paths."""
+    rng = SeededRng(setup.seed, "gossip")
+    default = GossipPolicy()
+    # Room for every node's heartbeat, but for only a few keys.
+    small_mtu_bytes = min(default.mtu_bytes, setup.nodes * DELTA_HEAD_BYTES_MAX)
+    # A short tombstone grace period forces peers to refetch a node's state, and a small MTU truncates deltas.
+    return GossipPolicy(
+        key_workload_rounds=KEY_WORKLOAD_ROUNDS,
+        tombstone_grace_us=rng.choice((200 * MS, SECOND, default.tombstone_grace_us)),
+        mtu_bytes=rng.choice((small_mtu_bytes, default.mtu_bytes)),
+    )
+
+
+def uses_live_gossip_rate(setup: Setup) -> bool:
+    """Return whether the simulated nodes gossip as often as real ones.
+
+    They do if the run tests, tunes or otherwise depends on gossip. Other runs gossip a tenth as often.
+    """
+    if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
+        return True
+    return setup.gossip_revision > 1 and any(map(_has_gossip_command, (setup.script, setup.schedule or ())))
+
+
+def _has_gossip_command(script: tuple[str, ...]) -> bool:
+    commands = (executed_command(command) for _, command in parse_script("\n".join(script)))
+    return any(isinstance(command, model.Rumour | model.Tune) for command in commands)

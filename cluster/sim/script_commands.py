@@ -1,0 +1,76 @@
+"""Executes the commands of a simulated script that take effect immediately, such as faults, `heal` and `undo`.
+
+This module adds to `cluster.sim.commands` what a script needs: the preconditions of a live lab, and a result for each
+command. `script_run` handles the commands that wait for their result.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from cluster.commands import display_command, model
+from cluster.commands.roster import Roster
+from cluster.core.errors import UsageError
+from cluster.faults.leases import Lease, describe_ended
+from cluster.sim.commands import NOTHING_TO_UNDO, execute_command
+from cluster.sim.expectations import OpenExpectations
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.script import preconditions
+
+if TYPE_CHECKING:
+    from cluster.sim.world import World
+
+
+def execute_immediate(
+    world: World, command: model.Command, roster: Roster, issuer: str, expectations: OpenExpectations
+) -> CommandResult:
+    """Execute a command and return its result. Raise `UsageError` if it is rejected or would have no effect.
+
+    Args:
+        roster: The current node states, against which targets such as `leader` are resolved.
+        issuer: The owner of any fault or tuning that the command starts. `undo` reverts only this owner's changes.
+        expectations: The open `expect` commands. Ending an `every` command cancels those that it started.
+    """
+    match command:
+        case model.Heal():
+            heal = command.resolved(roster)
+            faults = world.leases.matching(heal)
+            if heal == model.Heal():
+                expectations.cancel_all_repeated()
+            else:
+                expectations.cancel_repeated([fault.id for fault in faults])
+            preconditions.check_heal(command, heal, faults)
+            return _end_faults(world, faults, "healed")
+        case model.Tune():
+            return CommandResult(CommandOutcome.DONE, world.tuner.tune(command, issuer))
+        case model.Undo():
+            if (reverted := world.tuner.undo(issuer)) is not None:
+                return CommandResult(CommandOutcome.DONE, reverted)
+            fault = world.leases.newest_of(issuer)
+            if fault is None:
+                raise UsageError(NOTHING_TO_UNDO)
+            expectations.cancel_repeated([fault.id])
+            return _end_faults(world, (fault,), "undone")
+        case model.Restart():
+            down = preconditions.select_restart_targets(command, command.resolved(roster), roster.down)
+            world.fault_injector.restart(down)
+            return CommandResult(CommandOutcome.DONE, f"restarting {', '.join(down)} from disk")
+        case model.Resume():
+            resumed = world.fault_injector.resume(command, roster)
+            return CommandResult(CommandOutcome.DONE, f"resumed {', '.join(resumed)}")
+    resolved = command.resolved(roster)
+    if isinstance(resolved, model.Pause | model.Crash):
+        resolved = msgspec.structs.replace(resolved, targets=preconditions.select_stop_targets(resolved, roster.down))
+    if isinstance(resolved, model.Fault):
+        fault = world.fault_injector.start(resolved, roster, issuer)
+        return CommandResult(CommandOutcome.DONE, f"#{fault.id} {display_command(fault.text)}", fault=fault.id)
+    execute_command(world, resolved)
+    return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))
+
+
+def _end_faults(world: World, faults: tuple[Lease, ...], reason: str) -> CommandResult:
+    for fault in faults:
+        world.fault_injector.end(fault.id, reason)
+    return CommandResult(CommandOutcome.DONE, describe_ended(faults))
