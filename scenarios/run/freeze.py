@@ -14,7 +14,7 @@ worker w1, the run freezes and opens a *question*: should this fault be injected
 
 Invariants:
 - A freeze is not recorded as a pause, and a paused process stays stopped when a freeze ends.
-- A freeze ends by itself after `ANSWER_TIMEOUT_S`. An open question then gets the answer `NO_FAULT`.
+- A freeze ends by itself after `ANSWER_TIMEOUT_S`. Both that and `RESUME` answer an open question with `NO_FAULT`.
 """
 
 from __future__ import annotations
@@ -149,6 +149,8 @@ class RunFreezer:
         self._freeze_requested = frozen
         if frozen and not self._frozen_since_ns:
             self._freeze()
+        elif not frozen and self.has_open_question:
+            self.answer(NO_FAULT)
         elif not frozen and self._frozen_since_ns and self._answer_timeout is not None:
             self._answer_timeout.cancel()
             self._answer_timeout = None
@@ -172,10 +174,7 @@ class RunFreezer:
         self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_TIMEOUT_S, self._handle_answer_timeout)
 
     def _handle_answer_timeout(self) -> None:
-        if self._freeze_requested:
-            self._set_frozen(frozen=False)
-        else:
-            self.answer(NO_FAULT)
+        self._set_frozen(frozen=False)
 
     async def _freeze_servers(self) -> None:
         await self._servers.freeze()

@@ -1,4 +1,4 @@
-"""A frozen manual run resumes without a fault if the operator never answers."""
+"""A freeze that ends without an answer, by a timeout or on request, skips the fault in question."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from cluster.workload import run_clock
 from scenarios.run import freeze
 from scenarios.run.freeze import FreezeOptions, RunFreezer
 from scenarios.spec.faults import Fault
+from scenarios.watch.messages import FREEZE, RESUME
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
 
@@ -23,6 +24,7 @@ class FakeProcesses:
 
     def __init__(self) -> None:
         self.calls: list[str] = []
+        self.resumed = asyncio.Event()
 
     def use_clock(self, clock: object) -> None:
         pass
@@ -35,24 +37,30 @@ class FakeProcesses:
 
     def resume(self, held: Container[str]) -> None:
         self.calls.append("resume")
+        self.resumed.set()
 
 
 async def _nothing() -> None:
     """Do nothing: the fake servers have no clocks to freeze."""
 
 
-async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(freeze, "ANSWER_TIMEOUT_S", 0.0)
+@pytest.mark.parametrize(
+    ("commands", "timeout_s"),
+    [((), 0.0), ((FREEZE,), 0.0), ((RESUME,), 600.0), ((FREEZE, RESUME), 600.0)],
+    ids=["timeout", "freeze-then-timeout", "resume", "freeze-then-resume"],
+)
+async def test_freeze_that_ends_without_an_answer_skips_the_fault(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, commands: tuple[str, ...], timeout_s: float
+) -> None:
+    monkeypatch.setattr(freeze, "ANSWER_TIMEOUT_S", timeout_s)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.create_clock_page(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
     timeline.processes.on_started("w1", 1)
-    processes, told, over = FakeProcesses(), [], asyncio.Event()
+    processes, told = FakeProcesses(), []
 
     def tell(phase: str, **more: Any) -> None:
         told.append((phase, more.get("answer")))
-        if phase == "goes on":
-            over.set()
 
     servers = SimpleNamespace(running_during_freeze=(), freeze=_nothing, resume=_nothing)
     stands = RunFreezer(FreezeOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
@@ -60,7 +68,10 @@ async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, m
         stands.begin(tasks)
         timeline.on_trace_event("filled", "w1")
         assert stands.has_open_question
-        await over.wait()
+        for command in commands:
+            stands.answer(command)
+        await processes.resumed.wait()
+    assert not stands.has_open_question
     assert told == [("stands", None), ("goes on", "nothing")]
     assert processes.calls == ["stop w1", "resume"]
     assert timeline.pending_steps == set()
