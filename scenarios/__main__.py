@@ -11,7 +11,8 @@ from pathlib import Path
 
 from cluster.core.errors import FaultlineError, ProtocolError, UsageError
 from scenarios.catalog import load_incident, register_pack
-from scenarios.run.runner import UiProcess, run
+from scenarios.run.launch import UiProcess
+from scenarios.run.runner import run
 from scenarios.watch.request import REPLIES, Accepted, Refused, read_request
 
 

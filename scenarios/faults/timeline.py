@@ -10,7 +10,7 @@ in the incident spec, and start in one of three ways:
 
 A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
 
-A run can also prompt the user to approve each planned step before it starts (see `scenarios.run.freeze`).
+A run can also prompt the user to approve each planned step before it starts (see `scenarios.run.fault_prompt`).
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Timeline:
 
     Attributes:
         processes, links, clocks: The handlers of process, link and clock faults.
-        prompt_operator: The callback that asks the user to approve steps, or None if no approval is needed. Its
+        request_approval: The callback that asks the user to approve steps, or None if no approval is needed. Its
             arguments are the steps that are due and the process that is waiting at their failpoint ("" if there is
             none). Once the user answers, call `approve` or `skip_steps`.
     """
@@ -110,7 +110,7 @@ class Timeline:
         self._timers: set[asyncio.TimerHandle] = set()
         self._closed = False
         self._manual_count = 0
-        self.prompt_operator: Callable[[tuple[FaultStep, ...], str], None] | None = None
+        self.request_approval: Callable[[tuple[FaultStep, ...], str], None] | None = None
         self._prompted: set[FaultStep] = set()
         self._approved: set[FaultStep] = set()
 
@@ -218,8 +218,8 @@ class Timeline:
         """
         step = self._by_index[index]
         self._hits[index, value] += 1
-        if self.prompt_operator is not None and self._needs_approval(step):
-            self.prompt_operator((step,), process)
+        if self.request_approval is not None and self._needs_approval(step):
+            self.request_approval((step,), process)
         elif step.fault.do == "delay":
             self.log.log_hit(step, value, now_ns() // 1_000)
         else:
@@ -236,10 +236,10 @@ class Timeline:
         """Start a step that is due, or first ask the user about it and the steps that start with it."""
         if self._closed or step in self._prompted:
             return
-        if self.prompt_operator is not None and self._needs_approval(step):
+        if self.request_approval is not None and self._needs_approval(step):
             together = tuple(other for other in self._steps if _start_group_key(other) == _start_group_key(step))
             self._prompted.update(together)
-            self.prompt_operator(together, "")
+            self.request_approval(together, "")
         else:
             self._start_or_retry(step)
 
@@ -258,7 +258,7 @@ class Timeline:
 
     def _needs_approval(self, step: FaultStep) -> bool:
         """Return whether the user must approve the step first."""
-        return self.prompt_operator is not None and not step.is_manual and step not in self._approved
+        return self.request_approval is not None and not step.is_manual and step not in self._approved
 
     def skip_steps(self, steps: Iterable[FaultStep]) -> None:
         """Cancel steps that the user declined."""

@@ -8,8 +8,6 @@ Normally faultline starts its own servers for each service that an incident need
   fault except the loss of single messages between those servers.
 
 For example, an incident that kills a server of `kv` is rejected with external servers, but runs with a substitute.
-
-The parameter `urls` holds the `--backend` options: for each backend, either its URLs or the name of a program.
 """
 
 from __future__ import annotations
@@ -21,18 +19,16 @@ from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import INSTALLED_PROGRAMS
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.run.servers import check_packages, substitute_program
+from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
 from scenarios.spec.aliases import standard_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.faults import LINK_FAULTS, Fault
 from scenarios.spec.links import crossing_pairs, parse_link_target
 from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
 
-UrlsByBackend = Mapping[str, tuple[str, ...]]
-
 
 def probe_external_servers(
-    spec: IncidentSpec, urls: UrlsByBackend, settings_per_run: Iterable[Mapping[str, str]], scale: float
+    spec: IncidentSpec, overrides: BackendOverrides, settings_per_run: Iterable[Mapping[str, str]], scale: float
 ) -> float:
     """Check that the given servers are reachable and support the runs, and return the time scale to use.
 
@@ -44,18 +40,18 @@ def probe_external_servers(
     """
     settings_per_run = list(settings_per_run)
     for settings in settings_per_run:
-        check_external_servers(spec, settings, urls)
+        check_external_servers(spec, settings, overrides)
     used = {
         name: backend
         for settings in settings_per_run
         for name, backend in needed_backends(spec.backends, settings).items()
-        if name in urls
+        if name in overrides
     }
-    check_packages(used, urls)
+    check_packages(used, overrides)
     probes = {
-        name: ProbeRequest(backend.kind, urls[name], _min_usable_servers(backend))
+        name: ProbeRequest(backend.kind, overrides[name], _min_usable_servers(backend))
         for name, backend in used.items()
-        if not substitute_program(backend, urls[name])
+        if not substitute_program(backend, overrides[name])
     }
     found = probe_backends(probes) if probes else {}
     for name, finding in found.items():
@@ -89,22 +85,22 @@ def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: floa
     return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
 
-def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> None:
+def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], overrides: BackendOverrides) -> None:
     """Raise `UsageError` if the given servers cannot be frozen, because their leases and TTLs would keep expiring.
 
-    A manual run freezes its processes and its clock while the user decides on each fault (`scenarios.run.freeze`).
+    A manual run freezes its processes and its clock while the user decides on each fault (`fault_prompt`).
     """
     for name, backend in needed_backends(spec.backends, settings).items():
-        if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
+        if name in overrides and substitute_program(backend, overrides[name]) in ("", "etcd"):
             raise UsageError(
                 f"--backend {name}: a manual run needs to pause its servers, but this backend cannot be paused; omit "
                 "--backend"
             )
 
 
-def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> None:
+def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], overrides: BackendOverrides) -> None:
     """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
-    for name, given in urls.items():
+    for name, given in overrides.items():
         program = substitute_program(spec.backends[name], given)
         if feature := next(_unsupported_features(spec, settings, name, program), ""):
             required = (
@@ -145,10 +141,10 @@ def _suggest_substitute(spec: IncidentSpec, settings: Mapping[str, str], backend
     return "".join(f" (try --backend {backend_name}={program})" for program in programs)
 
 
-def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> str:
+def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], overrides: BackendOverrides) -> str:
     """Return why the given servers cannot support a run with these settings, or "" if they can."""
     try:
-        check_external_servers(spec, settings, urls)
+        check_external_servers(spec, settings, overrides)
     except UsageError as error:
         return str(error)
     return ""

@@ -1,6 +1,6 @@
 """Drives one incident run, from starting its processes until they have all exited.
 
-The module `runner` prepares the run's directories and ports. An `Orchestrator` then goes through these phases:
+The module `launch` prepares the run's directories and ports. An `Orchestrator` then goes through these phases:
 1. Start the proxies, the backend servers (such as Redis) and the incident's application processes.
 2. Arm the failpoints: send each process the faults that it must inject at named places in its own code.
 3. Run the workload, which is the work of the client processes. Meanwhile, a `Timeline` injects the faults from the
@@ -38,16 +38,17 @@ from scenarios.faults.manual import ManualFaults
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.record_writer import LineFile, now_ns
-from scenarios.records import RunParams
 from scenarios.records.outcome import UnexpectedExit
-from scenarios.run.freeze import FreezeOptions, RunFreezer
+from scenarios.run.fault_prompt import FaultPrompt
+from scenarios.run.freeze import RunFreezer
+from scenarios.run.plan import RunPlan
 from scenarios.run.processes import Processes
 from scenarios.run.proxies import PROXY_APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
-from scenarios.spec.model import IncidentSpec, with_live_setting
+from scenarios.spec.model import with_live_setting
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
-from scenarios.watch.messages import GO
+from scenarios.watch.messages import FREEZE, GO, RESUME
 
 READY_TIMEOUT_S = 30.0
 _PROCESS_ENTRY_POINT = "scenarios.kit.process:run"
@@ -59,12 +60,14 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     Attributes:
         records_dir: The directory for the records, which is kept after the run.
         work_dir: The private working directory, which is removed.
+        clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen.
     """
 
     records_dir: Path
     work_dir: Path
     servers: Servers
     proxies: Proxies
+    clock_path: str
 
 
 class _RunEnded(Exception):
@@ -75,38 +78,30 @@ class Orchestrator:
     """Runs one incident: starts its processes, passes their messages to the fault `Timeline`, and executes commands.
 
     Args:
-        workload: The input generated from the seed, which replaces `$workload` in process arguments.
         supervisor_file, faults_file, phases_file: The record files for process state changes (`supervisor.jsonl`),
             injected faults (`faults.jsonl`) and phase changes (`phases.jsonl`).
-        failpoints: The failpoints that an operator may arm.
-        freeze_options: The options for freezing the run, which pauses its processes and its clock. None disables it.
-        waits_for_go: Whether to delay the workload until an attached UI sends the command `GO`.
     """
 
     def __init__(
         self,
-        spec: IncidentSpec,
-        params: RunParams,
-        workload: Any,
+        plan: RunPlan,
         environment: RunEnvironment,
         supervisor_file: LineFile,
         faults_file: LineFile,
         phases_file: LineFile,
-        failpoints: tuple[str, ...] = (),
-        freeze_options: FreezeOptions | None = None,
-        *,
-        waits_for_go: bool = False,
     ) -> None:
+        spec = plan.spec
+        params = plan.params
         self._spec = spec
         self._params = params
         self._settings = dict(params.settings)
-        self._workload = workload
+        self._workload = plan.workload
         self._environment = environment
         self._started: set[str] = set()
         self._ready: set[str] = set()
         self._armed: set[str] = set()
         self._done: set[str] = set()
-        self._awaiting_go = waits_for_go
+        self._awaiting_go = plan.waits_for_go
         self._workload_started = False
         self._ending = False
         self._ended_ns = 0
@@ -150,14 +145,19 @@ class Orchestrator:
         )
         self._phases = phases_file
         self.freezer = RunFreezer(
-            freeze_options,
+            environment.clock_path, self._timeline.processes, self._processes, environment.servers
+        )
+        self._prompt = FaultPrompt(
             self._timeline,
+            self.freezer,
             self._processes,
-            environment.servers,
             self._execute_fault_command,
             self._record_phase,
+            plan.options.answers,
         )
-        self._failpoints = failpoints
+        if plan.options.is_manual:
+            self._timeline.request_approval = self._prompt.ask
+        self._failpoints = plan.failpoints
 
     async def run(self, zygote_pid: int, channel: socket.socket) -> str:
         """Run the incident. Return why the run failed, or "" if it did not. `channel` is the socket to the zygote."""
@@ -239,7 +239,7 @@ class Orchestrator:
         await self._wait_until_empty(lambda: wanted - self._armed, "could not be armed")
         await self._wait_for_go()
         self._timeline.start_initial_steps()
-        await self._wait_while(lambda: self.freezer.has_open_question)
+        await self._wait_while(lambda: self._prompt.has_open_question)
         await self._wait_until_empty(lambda: self._timeline.pending_initial_steps, "did not take effect")
         self._workload_started = True
         self._record_phase("running")
@@ -275,8 +275,8 @@ class Orchestrator:
     def _start_server(self, name: str) -> None:
         """Start one server of a backend, such as `kv1`."""
         servers = self._environment.servers
-        launch = servers.launch_request(
-            name, self._environment.proxies.proxied_urls(name, {**servers.urls, **servers.peers})
+        launch = servers.launch_parameters(
+            name, self._environment.proxies.proxied_urls(name, {**servers.urls, **servers.peer_addresses_to_proxy})
         )
         self._processes.start(name, launch.entry, launch.payload)
 
@@ -301,7 +301,7 @@ class Orchestrator:
             backends=environment.proxies.proxied_urls(name, environment.servers.urls),
             key_prefix=f"faultline:{environment.records_dir.name}:",
             routes=environment.proxies.rpc_routes(name),
-            clock=self.freezer.clock,
+            clock=environment.clock_path,
             scale=self._params.scale,
         )
         self._started.add(name)
@@ -334,9 +334,16 @@ class Orchestrator:
             self._awaiting_go = False
             self._state_changed.set()
             return "workload started"
-        if self.freezer.handles_command(text):
+        if text == FREEZE:
+            self.freezer.request_freeze()
+            return "run frozen"
+        if text == RESUME:
             self._state_changed.set()
-            return self.freezer.answer(text)
+            self.freezer.request_unfreeze()
+            return "run resumed"
+        if self._prompt.has_open_question:
+            self._state_changed.set()
+            return self._prompt.handle_command(text)
         return self._execute_fault_command(text)
 
     def _execute_fault_command(self, text: str) -> str:
@@ -386,7 +393,7 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_go(self) -> None:
-        """Wait for `GO` if `waits_for_go` was set. There is no timeout, but the run ends if the UI detaches."""
+        """Wait for `GO` if the plan requires it. There is no timeout, but the run ends if the UI detaches."""
         if self._awaiting_go:
             self._record_phase("waiting")
         await self._wait_while(lambda: self._awaiting_go)

@@ -21,7 +21,7 @@ from typing import Any
 
 from scenarios.faults.processes import ProcessFaults
 from scenarios.record_writer import LineFile
-from scenarios.run import runner
+from scenarios.run import launch
 from scenarios.run.orchestrator import Orchestrator
 from tui.cli import run as command_line
 
@@ -69,6 +69,6 @@ if __name__ == "__main__":
     options = sys.argv[2:] if sys.argv[2:3] and sys.argv[2].startswith("--") else []
     if len(sys.argv) > 3 and not options:
         FullAfter.log, FullAfter.left = sys.argv[2], int(sys.argv[3])
-        runner.LineFile = FullAfter  # type: ignore[misc]
+        launch.LineFile = FullAfter  # type: ignore[misc]
     command = ["pair"] if sys.argv[2:] == ["pair"] else ["run", "--set", "ttl_ms=2000"]
     sys.exit(command_line([*command, "stale-lock-holder", "--json", "--runs", sys.argv[1], *options]))

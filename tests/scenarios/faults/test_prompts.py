@@ -21,7 +21,7 @@ def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, As
         steps.extend(together)
         asked.append(([f"{step.fault.do} {step.fault.target}" for step in together], process))
 
-    timeline.prompt_operator = ask
+    timeline.request_approval = ask
     return timeline, asked, steps
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container, Iterable
+from collections.abc import Callable, Container, Iterable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -13,9 +13,9 @@ import pytest
 from cluster.clock import lab_clock
 from cluster.workload import run_clock
 from scenarios.run import freeze
-from scenarios.run.freeze import FreezeOptions, RunFreezer
+from scenarios.run.fault_prompt import FaultPrompt
+from scenarios.run.freeze import RunFreezer
 from scenarios.spec.faults import Fault
-from scenarios.watch.messages import FREEZE, RESUME
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
 
@@ -45,14 +45,22 @@ async def _nothing() -> None:
 
 
 @pytest.mark.parametrize(
-    ("commands", "timeout_s"),
-    [((), 0.0), ((FREEZE,), 0.0), ((RESUME,), 600.0), ((FREEZE, RESUME), 600.0)],
+    ("requests", "timeout_s"),
+    [
+        ((), 0.0),
+        ((RunFreezer.request_freeze,), 0.0),
+        ((RunFreezer.request_unfreeze,), 600.0),
+        ((RunFreezer.request_freeze, RunFreezer.request_unfreeze), 600.0),
+    ],
     ids=["timeout", "freeze-then-timeout", "resume", "freeze-then-resume"],
 )
 async def test_freeze_that_ends_without_an_answer_skips_the_fault(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, commands: tuple[str, ...], timeout_s: float
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    requests: tuple[Callable[[RunFreezer], None], ...],
+    timeout_s: float,
 ) -> None:
-    monkeypatch.setattr(freeze, "ANSWER_TIMEOUT_S", timeout_s)
+    monkeypatch.setattr(freeze, "FREEZE_TIMEOUT_S", timeout_s)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.create_clock_page(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
@@ -62,16 +70,18 @@ async def test_freeze_that_ends_without_an_answer_skips_the_fault(
     def tell(phase: str, **more: Any) -> None:
         told.append((phase, more.get("answer")))
 
-    servers = SimpleNamespace(running_during_freeze=(), freeze=_nothing, resume=_nothing)
-    stands = RunFreezer(FreezeOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
+    servers = SimpleNamespace(exempt_from_freeze=(), suspend_expiry=_nothing, resume_expiry=_nothing)
+    freezer = RunFreezer(str(tmp_path / "clock"), timeline.processes, processes, servers)  # type: ignore[arg-type]
+    prompt = FaultPrompt(timeline, freezer, processes, str, tell)  # type: ignore[arg-type]
+    timeline.request_approval = prompt.ask
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        stands.begin(tasks)
+        freezer.begin(tasks)
         timeline.on_trace_event("filled", "w1")
-        assert stands.has_open_question
-        for command in commands:
-            stands.answer(command)
+        assert prompt.has_open_question
+        for request in requests:
+            request(freezer)
         await processes.resumed.wait()
-    assert not stands.has_open_question
+    assert not prompt.has_open_question
     assert told == [("stands", None), ("goes on", "nothing")]
     assert processes.calls == ["stop w1", "resume"]
     assert timeline.pending_steps == set()

@@ -14,7 +14,8 @@ from cluster.backends.group import KINDS, Group, load_backend_kind
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
 from scenarios.records import RunParams
-from scenarios.run.servers import PeerLinkInjector, Servers, check_packages, check_urls, prepare_servers
+from scenarios.run.backend_overrides import check_packages, check_urls
+from scenarios.run.servers import PeerLinkInjector, Servers, prepare_servers
 from scenarios.spec.backends import Backend
 from scenarios.spec.links import LinkRule
 from tests.cluster.backends.etcd.real import ETCD
@@ -118,7 +119,7 @@ def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
         assert servers.names == ("kv1", "kv2", "kv3")
         assert [url.partition(":")[0] for url in servers.urls["kv"]] == ["etcd"] * 3
         assert servers.injectors == ()  # their link faults are applied by proxies
-        assert [*map(len, servers.peers.values())] == [3]
+        assert [*map(len, servers.peer_addresses_to_proxy.values())] == [3]
         servers.apply_settings({**PARAMS.settings, "lock": "redis"})
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
             servers.apply_settings({**PARAMS.settings, "lock": "lease"})

@@ -12,7 +12,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import load_incident
 from scenarios.record_writer import LineFile, on_lost_record
 from scenarios.records.outcome import Outcome
-from scenarios.run import runner
+from scenarios.run.records_dir import compute_and_store_verdict
 from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.verdict.verdicts import (
     compute_verdict,
@@ -191,7 +191,7 @@ def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> 
     """As on a full disk: the records are complete, but the verdict file cannot be written."""
     made = stale_lock_run(tmp_path / "run", TWICE)
     (made / "verdict.json").mkdir()
-    outcome = runner._compute_and_store_verdict(load_incident("stale-lock-holder"), made, 1.0, "", ())
+    outcome = compute_and_store_verdict(load_incident("stale-lock-holder"), made, 1.0, "", ())
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
     assert outcome.write_error == f"cannot write {made}/verdict.json: Is a directory"
     assert f"  ! {outcome.write_error}" in format_run(outcome).splitlines()
