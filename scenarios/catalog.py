@@ -45,8 +45,10 @@ from scenarios.packs.importer import module_file
 from scenarios.packs.locations import display_path
 from scenarios.packs.registry import REGISTRY, missing_directory_errors
 from scenarios.records import OracleResult, Records, RunParams
-from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport, parse_spec, resolve_settings
+from scenarios.spec.incident import CUSTOM_FAMILY, IncidentSpec, OriginalReport
+from scenarios.spec.parser import parse_spec
 from scenarios.spec.parts import suggest_slug
+from scenarios.spec.settings import resolve_settings
 
 _SCENARIOS_DIR = Path(__file__).parent
 _RESERVED_SLUGS = ("lab",)  # "lab" selects the training drill that runs on the Raft lab instead of an incident

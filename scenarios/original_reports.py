@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.spec.model import Mechanism, OriginalReport
+from scenarios.spec.incident import Mechanism, OriginalReport
 
 FILE = Path(__file__).with_name("seed.toml")
 
@@ -23,12 +23,10 @@ class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One `[[incident]]` table of `seed.toml`.
 
     Attributes:
-        n: The incident number.
         family: The group under which the original reports list the incident.
-        report: The original report (TOML key "seed"). Its `issue` is the title.
     """
 
-    n: int
+    n: int = msgspec.field(name="n")
     slug: str
     family: str
     mechanism: Mechanism

@@ -21,7 +21,7 @@ from typing import Any
 import msgspec
 
 from cluster.net.framing import Codec
-from scenarios.spec.links import LinkRule
+from scenarios.spec.link_rules import LinkRule
 
 
 class ProcessConfig(msgspec.Struct, frozen=True):

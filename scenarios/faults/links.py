@@ -1,8 +1,8 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-A *link* is the network path from one process to another, written as a `Pair` such as ("w1", "payd"). Each link has one
-*rule* (`LinkRule`), which combines all of its current faults. An *injector* enforces the rules. It is either a proxy,
-or a built-in cluster whose servers enforce them themselves. A `step` parameter is one of the run's faults.
+A *link* is the network path from one process to another, written as a `DirectedLink` such as ("w1", "payd"). Each link
+has one *rule* (`LinkRule`), which combines all of its current faults. An *injector* enforces the rules. It is either a
+proxy, or a built-in cluster whose servers enforce them themselves. A `step` parameter is one of the run's faults.
 
 When a fault starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It logs the start
 or end once all of them have acknowledged that version.
@@ -17,7 +17,8 @@ from typing import Protocol
 from scenarios.faults.log import CallLater, FaultLog, FaultStep
 from scenarios.record_writer import now_ns
 from scenarios.spec.faults import RESPONSE_FAULTS, Fault
-from scenarios.spec.links import ActiveLinkFault, LinkRule, Pair, ResponseFault, rules_by_link
+from scenarios.spec.link_rules import ActiveNetworkFault, LinkRule, ResponseFault, rules_by_link
+from scenarios.spec.link_targets import DirectedLink
 
 
 class LinkInjector(Protocol):
@@ -30,10 +31,10 @@ class LinkInjector(Protocol):
     def name(self) -> str: ...
 
     @property
-    def pairs(self) -> frozenset[Pair]:
+    def pairs(self) -> frozenset[DirectedLink]:
         """The links that this injector controls."""
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         """Replace all rules. `rules` covers only this injector's links; a link without a rule is healthy."""
 
 
@@ -44,19 +45,19 @@ class LinkFaults:
         self._log = log
         self._injectors = tuple(injectors)
         self._call_later = call_later
-        self._active: dict[FaultStep, ActiveLinkFault] = {}
-        self._resets: Counter[Pair] = Counter()
+        self._active: dict[FaultStep, ActiveNetworkFault] = {}
+        self._resets: Counter[DirectedLink] = Counter()
         self._version = 0
         # Injector -> (rules version, step, whether that version starts or ends the step).
         self._unconfirmed: dict[str, list[tuple[int, FaultStep, bool]]] = {}
 
     @property
-    def pairs(self) -> frozenset[Pair]:
+    def pairs(self) -> frozenset[DirectedLink]:
         """Every link that supports faults."""
         return frozenset(pair for injector in self._injectors for pair in injector.pairs)
 
     @property
-    def rules(self) -> dict[Pair, LinkRule]:
+    def rules(self) -> dict[DirectedLink, LinkRule]:
         """The current rule of each faulty link."""
         return rules_by_link(self._active.values(), self._resets)
 
@@ -66,10 +67,10 @@ class LinkFaults:
             if injector.name == process and self._version:
                 injector.apply(self._version, self._rules_for_injector(injector))
 
-    def _rules_for_injector(self, injector: LinkInjector) -> dict[Pair, LinkRule]:
+    def _rules_for_injector(self, injector: LinkInjector) -> dict[DirectedLink, LinkRule]:
         return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
 
-    def begin(self, step: FaultStep, pairs: frozenset[Pair]) -> None:
+    def begin(self, step: FaultStep, pairs: frozenset[DirectedLink]) -> None:
         """Start a fault on the links `pairs`, and send the new rules to the affected injectors."""
         if step.fault.do == "reset":
             self._resets.update(pairs)
@@ -78,7 +79,7 @@ class LinkFaults:
         self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
         self._send_rules(step, pairs, is_start=True)
 
-    def _send_rules(self, step: FaultStep, pairs: frozenset[Pair], *, is_start: bool) -> None:
+    def _send_rules(self, step: FaultStep, pairs: frozenset[DirectedLink], *, is_start: bool) -> None:
         self._version += 1
         affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
@@ -123,7 +124,7 @@ def selected_field_values(fault: Fault) -> tuple[str, ...]:
     return next(iter(fault.where.values()), ("",))
 
 
-def _build_active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFault:
+def _build_active_fault(step: FaultStep, pairs: frozenset[DirectedLink]) -> ActiveNetworkFault:
     fault = step.fault
     response_fault = None
     if fault.do in RESPONSE_FAULTS:
@@ -131,4 +132,4 @@ def _build_active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFa
         response_fault = ResponseFault(
             step.index, next(iter(fault.where), ""), selected_field_values(fault), fault.hits, fault.method, hold_ms
         )
-    return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)
+    return ActiveNetworkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

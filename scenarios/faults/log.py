@@ -23,8 +23,8 @@ import msgspec
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER, Records
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
-from scenarios.spec.model import condition_holds
 from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
+from scenarios.spec.settings import condition_holds
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
 # The step number that the log shows for all manual steps. In memory, they have the indexes -2, -3 and so on.

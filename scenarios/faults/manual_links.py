@@ -29,7 +29,7 @@ from scenarios.faults.log import FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import Fault, FaultType
-from scenarios.spec.links import LinkTarget, Pair, crossing_pairs
+from scenarios.spec.link_targets import DirectedLink, LinkTarget, crossing_pairs
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
@@ -41,7 +41,7 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
 
     fault_type: FaultType
     target: str
-    pairs: frozenset[Pair]
+    pairs: frozenset[DirectedLink]
     duration_us: int  # 0 for no time limit
     delay_us: int = 0
     jitter_us: int = 0
@@ -65,15 +65,15 @@ class ManualLinkFaults:
         link_faults: LinkFaults,
         create_step: CreateStep,
         resolve_target: Callable[[str], Iterable[str]],
-        stream_links: frozenset[Pair],
-        rpc_links: frozenset[Pair],
+        stream_links: frozenset[DirectedLink],
+        rpc_links: frozenset[DirectedLink],
     ) -> None:
         self._link_faults = link_faults
         self._create_step = create_step
         self._rpc_links = rpc_links
         self._resolve_target = resolve_target
         self._stream_links = stream_links
-        self._active: list[tuple[FaultStep, frozenset[Pair]]] = []
+        self._active: list[tuple[FaultStep, frozenset[DirectedLink]]] = []
 
     def _format_supported_links(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
@@ -141,12 +141,12 @@ class ManualLinkFaults:
             fault_type, target, frozenset({(caller, callee)}), hold_us, hits=command.hits, where=where
         )
 
-    def _links_between(self, links: Links) -> frozenset[Pair]:
+    def _links_between(self, links: Links) -> frozenset[DirectedLink]:
         if not links.target:
             return self._links_touching(links.source)
         return crossing_pairs(LinkTarget((links.source, links.target), one_way=True), self._resolve_target)
 
-    def _links_touching(self, targets: Iterable[str]) -> frozenset[Pair]:
+    def _links_touching(self, targets: Iterable[str]) -> frozenset[DirectedLink]:
         """Return every link from or to the named processes."""
         names = {name for target in targets for name in self._resolve_target(target)}
         return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})

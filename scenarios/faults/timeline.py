@@ -32,7 +32,7 @@ from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.spec.faults import LINK_FAULTS, Fault, FaultType
-from scenarios.spec.links import crossing_pairs, parse_link_target
+from scenarios.spec.link_targets import crossing_pairs, parse_link_target
 from scenarios.spec.parts import Trigger
 
 TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled

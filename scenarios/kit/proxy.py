@@ -37,7 +37,9 @@ from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 from scenarios.kit.rpc import REQUEST_CODEC, RESPONSE_CODEC
 from scenarios.process_messages import ResponseIntercepted, RulesApplied, SetLinkRules
-from scenarios.spec.links import PROXY_STARTED_EVENT, LinkRule, Pair
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
+from scenarios.spec.links import PROXY_STARTED_EVENT
 
 CONNECTIONS_MAX = 256
 
@@ -62,7 +64,7 @@ class Proxy:
         self.relays_rpc_frames: bool = args["calls"]
         self.pid_file_by_caller: dict[str, str] = args.get("callers", {})
         self.response_faults = ResponseFaults()
-        self._rules: dict[Pair, LinkRule] = {}
+        self._rules: dict[DirectedLink, LinkRule] = {}
         self._connections: set[_Connection] = set()
         self._server: asyncio.Server | None = None
 
@@ -257,7 +259,7 @@ class _Connection(Relay):
         process = self.proxy.process
         # "proxy.ate" is the stored event name for a dropped response.
         process.trace("proxy.held" if claim.fault.hold_ms else "proxy.ate", field=claim.fault.field, value=claim.value)
-        process.send_to_runner(ResponseIntercepted(process.name, claim.fault.step, claim.value))
+        process.send_to_runner(ResponseIntercepted(process.name, claim.fault.fault_index, claim.value))
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def closed(self) -> None:

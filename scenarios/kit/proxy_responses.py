@@ -19,7 +19,7 @@ import msgspec
 
 from cluster.core.errors import ProtocolError
 from scenarios.kit.rpc import IN_FLIGHT_MAX, Request, Response
-from scenarios.spec.links import ResponseFault
+from scenarios.spec.link_rules import ResponseFault
 
 
 class ClaimedResponse(msgspec.Struct, frozen=True):
@@ -44,8 +44,8 @@ class ResponseFaults:
         for fault in self._faults:
             value = str(request.args.get(fault.field)) if fault.field else ""
             matches = value in fault.values and fault.method in ("", request.method)
-            if matches and self._used[fault.step, value] < fault.hits:
-                self._used[fault.step, value] += 1
+            if matches and self._used[fault.fault_index, value] < fault.hits:
+                self._used[fault.fault_index, value] += 1
                 return ClaimedResponse(fault, value)
         return None
 

@@ -20,11 +20,12 @@ from cluster.backends.group import INSTALLED_PROGRAMS
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
-from scenarios.spec.aliases import standard_value
+from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.faults import LINK_FAULTS, Fault
-from scenarios.spec.links import crossing_pairs, parse_link_target
-from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
+from scenarios.spec.incident import BUILTIN_CLUSTER_KINDS, IncidentSpec
+from scenarios.spec.link_targets import crossing_pairs, parse_link_target
+from scenarios.spec.settings import condition_holds
 
 
 def probe_external_servers(
@@ -128,7 +129,7 @@ def _unsupported_features(
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in BUILTIN_CLUSTER_KINDS)
         if not possible and _targets_servers(fault, backend_name, server_names(backend_name, backend)):
-            yield f"fault[{i}] of {spec.slug} ({standard_value(fault.do)})"
+            yield f"fault[{i}] of {spec.slug} ({documented_value(fault.do)})"
 
 
 def _suggest_substitute(spec: IncidentSpec, settings: Mapping[str, str], backend_name: str) -> str:

@@ -46,8 +46,8 @@ from scenarios.run.processes import Processes
 from scenarios.run.proxies import PROXY_APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
-from scenarios.spec.model import with_live_setting
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
+from scenarios.spec.settings import with_live_setting
 from scenarios.watch.messages import FREEZE, GO, RESUME
 
 READY_TIMEOUT_S = 30.0

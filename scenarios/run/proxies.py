@@ -1,11 +1,9 @@
 """Plans the fault-injecting proxies of one incident run, and gives each process the addresses that lead through them.
 
-A link is the network path from one process to another (`scenarios.spec.links`). To partition or delay a link, the
-runner puts a proxy process (`scenarios.kit.proxy`) on it. A proxy relays one of two kinds of traffic:
+To partition or delay the link between two processes, a run routes it through a proxy process (`scenarios.kit.proxy`).
+A proxy relays one of two kinds of traffic:
 - RPCs between two of the incident's own processes, over Unix sockets.
 - A TCP byte stream to a server of a backend, such as Redis.
-
-This module starts no process; the orchestrator does.
 
 Invariants:
 - Proxies are transparent. A process receives the proxy's address in place of the server's.
@@ -28,23 +26,25 @@ from cluster.core.errors import UsageError
 from cluster.processes import ports
 from scenarios.process_messages import RunnerMessage, SetLinkRules
 from scenarios.records import RunParams
-from scenarios.spec.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
+from scenarios.run.servers import UrlsByBackend
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
+from scenarios.spec.links import LinkSpec, PeerProxyRoute, ProxyRoute, backend_of, plan_peer_proxies, plan_proxies
 from scenarios.spec.parts import duration_ms
 
 PROXY_APP = "kit.proxy"  # the module that a proxy process runs, relative to `scenarios`
-ServersByBackend = Mapping[str, tuple[str, ...]]  # backend name -> the name or the URL of each server
+NamesByBackend = Mapping[str, tuple[str, ...]]  # backend name -> the process name of each server
 
 
-class Proxy(msgspec.Struct, frozen=True):
+class ProxyConfig(msgspec.Struct, frozen=True):
     """The startup configuration of one proxy process.
 
     Attributes:
-        link_proxy: Its name, and the two ends of the link that it serves.
         args: The arguments of its process.
         url: The URL that replaces the server's. Empty if the target is another incident process.
     """
 
-    link_proxy: LinkProxy
+    route: ProxyRoute
     args: dict[str, Any]
     url: str = ""
 
@@ -52,9 +52,9 @@ class Proxy(msgspec.Struct, frozen=True):
 class Proxies:
     """The proxies of a run, by name. `servers_by_backend` holds the server names of each backend."""
 
-    def __init__(self, proxies: Iterable[Proxy], servers_by_backend: ServersByBackend) -> None:
-        self._proxies = {proxy.link_proxy.name: proxy for proxy in proxies}
-        self._groups = servers_by_backend
+    def __init__(self, proxies: Iterable[ProxyConfig], servers_by_backend: NamesByBackend) -> None:
+        self._proxies = {proxy.route.name: proxy for proxy in proxies}
+        self._servers_by_backend = servers_by_backend
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -63,22 +63,20 @@ class Proxies:
     @property
     def servers_by_backend(self) -> dict[str, tuple[str, ...]]:
         """The server names of each proxied backend. For external servers, their number can differ from the spec."""
-        proxied = {proxy.link_proxy.backend for proxy in self._proxies.values()}
-        return {name: servers for name, servers in self._groups.items() if name in proxied}
+        proxied = {proxy.route.backend for proxy in self._proxies.values()}
+        return {name: servers for name, servers in self._servers_by_backend.items() if name in proxied}
 
     @property
-    def stream_links(self) -> frozenset[Pair]:
+    def stream_links(self) -> frozenset[DirectedLink]:
         """The links that carry byte streams to a server, rather than RPCs (`scenarios.kit.rpc`)."""
         return frozenset(
-            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.link_proxy.pairs
+            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.route.pairs
         )
 
     @property
-    def rpc_links(self) -> frozenset[Pair]:
+    def rpc_links(self) -> frozenset[DirectedLink]:
         """The (caller, callee) links that carry RPCs between incident processes."""
-        return frozenset(
-            (proxy.link_proxy.src, proxy.link_proxy.dst) for proxy in self._proxies.values() if proxy.args["calls"]
-        )
+        return frozenset((proxy.route.src, proxy.route.dst) for proxy in self._proxies.values() if proxy.args["calls"])
 
     def process_args(self, name: str) -> dict[str, Any]:
         """Return the process arguments of the proxy `name`."""
@@ -86,55 +84,53 @@ class Proxies:
 
     def rpc_routes(self, process: str) -> dict[str, str]:
         """Map each process that `process` calls through a proxy to the path of that proxy's socket."""
-        own = (proxy for proxy in self._proxies.values() if proxy.link_proxy.src == process and not proxy.url)
-        return {proxy.link_proxy.dst: proxy.args["listen"] for proxy in own}
+        own = (proxy for proxy in self._proxies.values() if proxy.route.src == process and not proxy.url)
+        return {proxy.route.dst: proxy.args["listen"] for proxy in own}
 
-    def proxied_urls(self, process: str, urls: ServersByBackend) -> dict[str, tuple[str, ...]]:
+    def proxied_urls(self, process: str, urls: UrlsByBackend) -> dict[str, tuple[str, ...]]:
         """Return a copy of `urls` for `process`, with a proxy's URL wherever its link to a server has a proxy.
 
-        For a cluster member, this includes the links to the other members.
+        For a server, this includes the links to the other servers of its backend.
         """
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():
-            if process in (proxy.link_proxy.src, *proxy.link_proxy.cluster_members) and proxy.url:
-                found[proxy.link_proxy.backend][proxy.link_proxy.server_index] = proxy.url
+            if proxy.route.replaces_address_for(process) and proxy.url:
+                found[proxy.route.backend][proxy.route.server_index] = proxy.url
         return {name: tuple(given) for name, given in found.items()}
 
     def injectors(self, send: Callable[[str, RunnerMessage], None]) -> tuple[ProxyInjector, ...]:
         """Return a link injector for each proxy. `send` delivers a control message to a proxy process."""
-        return tuple(ProxyInjector(proxy.link_proxy, send) for proxy in self._proxies.values())
+        return tuple(ProxyInjector(proxy.route, send) for proxy in self._proxies.values())
 
 
 class ProxyInjector:
     """A `LinkInjector` that sends link fault rules to a proxy process, which confirms them with `RulesApplied`."""
 
-    def __init__(self, link_proxy: LinkProxy, send: Callable[[str, RunnerMessage], None]) -> None:
-        self.name = link_proxy.name
-        self.pairs = link_proxy.pairs
+    def __init__(self, route: ProxyRoute, send: Callable[[str, RunnerMessage], None]) -> None:
+        self.name = route.name
+        self.pairs = route.pairs
         self._send = send
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self._send(self.name, SetLinkRules(version, tuple(rule for _, rule in sorted(rules.items()))))
 
 
 def prepare_proxies(
-    links: Iterable[Link],
+    links: Iterable[LinkSpec],
     params: RunParams,
-    server_names: ServersByBackend,
-    server_urls: ServersByBackend,
+    server_names: NamesByBackend,
+    server_urls: UrlsByBackend,
     work_dir: Path,
     stack: ExitStack,
-    peer_addresses: ServersByBackend | None = None,
+    peer_addresses: UrlsByBackend | None = None,
 ) -> Proxies:
     """Plan the proxies for a run's links and allocate their ports.
 
     Args:
-        server_names: The server names of each backend.
         server_urls: The server URLs of each backend that the run needs.
         work_dir: The run's private directory, which holds the Unix sockets.
         stack: Releases the ports when it closes.
-        peer_addresses: By backend, the addresses on which its servers listen for each other. Each address gets a proxy.
-            Only backends that cannot inject link faults themselves are listed.
+        peer_addresses: The addresses at which the servers of a backend reach each other. Each one gets a proxy.
 
     Raises:
         UsageError: An external backend has too few servers, or a proxied URL uses TLS or has no port.
@@ -148,27 +144,25 @@ def prepare_proxies(
                 f"{backend}: this incident needs server {link.dst}, "
                 f"but the backend has too few servers ({len(server_urls[backend])} given)"
             )
-    link_proxies = (
+    routes = (
         *plan_proxies(wanted, servers),
-        *(link_proxy for name in peer_addresses for link_proxy in proxies_between_members(name, servers[name])),
+        *(route for name in peer_addresses for route in plan_peer_proxies(name, servers[name])),
     )
-    to_servers = [link_proxy for link_proxy in link_proxies if link_proxy.backend]
+    to_servers = [route for route in routes if route.backend]
     allocated = ports.allocate(len(to_servers)) if to_servers else None
     if allocated is not None:
         stack.callback(allocated.close)
-    port_by_proxy = dict(
-        zip((link_proxy.name for link_proxy in to_servers), allocated.ports if allocated else (), strict=True)
-    )
+    port_by_proxy = dict(zip((route.name for route in to_servers), allocated.ports if allocated else (), strict=True))
     return Proxies(
         (
-            _build_proxy(
-                link_proxy,
+            _build_config(
+                route,
                 port_by_proxy,
-                peer_addresses if link_proxy.cluster_members else server_urls,
+                peer_addresses if isinstance(route, PeerProxyRoute) else server_urls,
                 params,
                 work_dir,
             )
-            for link_proxy in link_proxies
+            for route in routes
         ),
         servers,
     )
@@ -179,39 +173,36 @@ def _name_per_url(backend_name: str, spec_names: tuple[str, ...], urls: tuple[st
     return spec_names if len(spec_names) == len(urls) else tuple(f"{backend_name}{i}" for i in range(1, len(urls) + 1))
 
 
-def _build_proxy(
-    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: ServersByBackend, params: RunParams, work_dir: Path
-) -> Proxy:
+def _build_config(
+    route: ProxyRoute, port_by_proxy: Mapping[str, int], urls: UrlsByBackend, params: RunParams, work_dir: Path
+) -> ProxyConfig:
     """Build a proxy's process arguments: for RPC between two processes, or for a byte stream to a server."""
     delay_ms, jitter_ms = (
-        duration_ms(duration, params.settings, params.scale)
-        for duration in (link_proxy.link.delay_ms, link_proxy.link.jitter_ms)
+        duration_ms(duration, params.settings, params.scale) for duration in (route.link.delay_ms, route.link.jitter_ms)
     )
-    args: dict[str, Any] = {"src": link_proxy.src, "dst": link_proxy.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
-    if not link_proxy.backend:
-        return Proxy(
-            link_proxy,
+    args: dict[str, Any] = {"src": route.src, "dst": route.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
+    if not route.backend:
+        return ProxyConfig(
+            route,
             {
                 **args,
                 "calls": True,
-                "listen": str(work_dir / f"{link_proxy.name}.sock"),
-                "target": str(work_dir / f"{link_proxy.dst}.sock"),
+                "listen": str(work_dir / f"{route.name}.sock"),
+                "target": str(work_dir / f"{route.dst}.sock"),
             },
         )
-    port = port_by_proxy[link_proxy.name]
-    target = urlsplit(urls[link_proxy.backend][link_proxy.server_index])
+    port = port_by_proxy[route.name]
+    target = urlsplit(urls[route.backend][route.server_index])
     if target.port is None or target.scheme in {form.tls_scheme for form in (ETCD, REDIS, MQTT)}:
         # The proxy's address would not match the TLS certificate. Do not quote the URL: it may contain a password.
         raise UsageError(
-            f"--backend {link_proxy.backend}: this incident proxies the connection, "
+            f"--backend {route.backend}: this incident proxies the connection, "
             "so the address must be HOST:PORT without TLS"
         )
-    if link_proxy.cluster_members:
-        args["callers"] = {
-            caller: str(pid_file(work_dir / link_proxy.backend, caller)) for caller in link_proxy.callers
-        }
-    return Proxy(
-        link_proxy,
+    if isinstance(route, PeerProxyRoute):
+        args["callers"] = {caller: str(pid_file(work_dir / route.backend, caller)) for caller in route.callers}
+    return ProxyConfig(
+        route,
         {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"},
         _with_proxy_address(target, port),
     )

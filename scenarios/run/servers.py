@@ -25,8 +25,9 @@ from scenarios.records import RunParams
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
 from scenarios.run.backend_overrides import check_urls as check_urls  # MOVED
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
-from scenarios.spec.links import LinkRule, Pair
-from scenarios.spec.model import condition_holds
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
+from scenarios.spec.settings import condition_holds
 
 UrlsByBackend = Mapping[str, tuple[str, ...]]  # backend name -> the URL of each server
 
@@ -66,7 +67,7 @@ class PeerLinkInjector:
         self._on_applied = on_applied
         self._on_failed = on_failed
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self._tasks.create_task(
             self._apply_and_confirm(version, tuple(rule.fault for _, rule in sorted(rules.items())))
         )

@@ -1,6 +1,7 @@
-"""The incident spec (`incident.toml`): its schema and validation, with one module per table. Start with `model`.
+"""The incident spec (`incident.toml`), with one module per table. Start with `model`, and then `parser`.
 
-A struct field has the name of its TOML key, unless it declares another name for the key.
+A struct field declares its TOML key with `name=` if the two differ. Some of those keys have a second, documented name
+(`aliases`): the table `toggle` is usually written `setting`.
 
 A function named `*_errors` yields validation errors. Its `key` parameter is the path of the table or key being
 validated, such as `fault[0]`, and each error starts with that path.

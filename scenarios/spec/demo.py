@@ -6,16 +6,16 @@ one number in large digits (the headline number) and a caption that explains wha
     [demo]
     headline = "A worker pauses while it holds ten locks."
     question = "How many customers pay twice?"
-    right = "all ten"
+    correct = "all ten"
     wrong = ["none", "one"]
 
     [demo.counter]                      # the headline number
     title = "customers charged twice"
     column = "charges"
 
-    [[demo.say]]                        # one caption
-    on = "fault:pause"
-    says = "w1 is paused, but its locks keep expiring."
+    [[demo.caption]]
+    trigger = "fault:pause"
+    text = "w1 is paused, but its locks keep expiring."
 
 Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
 list the captions in chronological order.
@@ -30,10 +30,11 @@ from typing import Literal, get_args
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.spec.aliases import standard_value
+from scenarios.spec.aliases import documented_value
 from scenarios.spec.faults import FaultType
 from scenarios.spec.parts import SpecTable
-from scenarios.spec.view import COMPARISON, View, source_errors
+from scenarios.spec.sources import COMPARISON, source_errors
+from scenarios.spec.view_tables import View
 
 ANSWERS_MAX = 5  # answers to `question`, including the right one
 SCALE_MAX = 16  # the largest value of `scale`
@@ -57,33 +58,32 @@ class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     The number comes from either a column or a counter of the dashboard, which the spec's `[view]` table defines.
 
     Attributes:
-        column: The title of the dashboard column from which the number is computed.
-        counter: The title of the dashboard counter whose value is shown.
-        show: How the number is computed from the column. "bad" counts the values that the column marks as wrong, "sum"
-            adds up all values, and "distinct" counts the different values.
-        seconds: Whether the number is a duration in seconds. It is then shown divided by the demo's `scale`.
+        dashboard_column: The title of the dashboard column from which the number is computed.
+        dashboard_counter: The title of the dashboard counter whose value is shown.
+        aggregate: How the number is computed from the column. "bad" counts its red cells, "sum" adds up its values, and
+            "distinct" counts the different values.
+        is_seconds: Whether the number is a duration in seconds. It is then shown divided by the demo's `scale`.
     """
 
     title: str
-    column: str = ""
-    counter: str = ""
-    show: Literal["bad", "sum", "distinct"] = "bad"
-    seconds: bool = False
+    column: str = msgspec.field(default="", name="column")
+    counter: str = msgspec.field(default="", name="counter")
+    show: Literal["bad", "sum", "distinct"] = msgspec.field(default="bad", name="show")
+    seconds: bool = msgspec.field(default=False, name="seconds")
 
 
 class Caption(SpecTable, frozen=True, kw_only=True):
-    """A `[[demo.say]]` table: a caption and its trigger.
+    """A `[[demo.caption]]` table: a caption and its trigger.
 
     Attributes:
-        trigger: One of these (TOML key "on"):
+        trigger: One of these:
             - `begin`: The workload started.
-            - `window`: The period in which a fault causes violations began. The spec's `[window]` table defines it.
+            - `window`: The vulnerable window opened (see the spec's `[window]` table).
             - `fault:TYPE`, `after:TYPE`: A fault of this type started or ended.
             - A record source, such as `ledger/payd:charged`: The process `payd` wrote its first `charged` record.
             - A comparison, such as `counter > 1`: The headline number passed this test.
             - `verdict:FAIL`, `verdict:PASS`: The run ended with this verdict.
-        text: The caption (TOML key "says"). `{number}` stands for the headline number, and `{bad}` for the number of
-            violations.
+        text: The caption. `{number}` stands for the headline number, and `{bad}` for the run's violation count.
     """
 
     trigger: str = msgspec.field(name="on")
@@ -94,18 +94,18 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
     """The `[demo]` table.
 
     Attributes:
-        headline: A one-sentence summary of the incident.
+        summary: The incident in one sentence.
         question: The multiple-choice question that the audience is asked before the run.
-        right, wrong: The correct answer and the incorrect ones. They are shown shuffled.
+        correct_answer, wrong_answers: The choices, which are shown shuffled.
         scale: The factor by which the run is slowed down, so that the audience can read each caption.
     """
 
-    headline: str
+    headline: str = msgspec.field(name="headline")
     question: str
-    right: str
-    wrong: tuple[str, ...]
+    right: str = msgspec.field(name="right")
+    wrong: tuple[str, ...] = msgspec.field(name="wrong")
     scale: float = 1.0
-    counter: HeadlineNumber
+    counter: HeadlineNumber = msgspec.field(name="counter")
     captions: tuple[Caption, ...] = msgspec.field(default=(), name="say")
 
 
@@ -120,7 +120,7 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
         if _RECORD_SOURCE.match(caption.trigger):
             yield from source_errors(f"demo.say[{i}].on", caption.trigger, processes)
         elif not (caption.trigger in TRIGGERS or COMPARISON.match(counter_comparison(caption.trigger))):
-            suggestion = did_you_mean(caption.trigger, [*map(standard_value, TRIGGERS)])
+            suggestion = did_you_mean(caption.trigger, [*map(documented_value, TRIGGERS)])
             yield f"demo.say[{i}].on: unknown trigger {caption.trigger!r}{suggestion}"
         for name in _PLACEHOLDER.findall(caption.text):
             if name not in PLACEHOLDERS:
@@ -129,7 +129,7 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
 
 
 def counter_comparison(trigger: str) -> str:
-    """Return the comparison of a counter trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
+    """Return the test in a caption trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
     return trigger.removeprefix(_COUNTER_PREFIX) if trigger.startswith(_COUNTER_PREFIX) else ""
 
 

@@ -94,3 +94,12 @@ def duplicate_errors(table: str, names: Iterable[str]) -> Iterator[str]:
         if name in seen:
             yield f"{table}[{i}].name: the name {name!r} is already used by {table}[{seen[name]}]"
         seen.setdefault(name, i)
+
+
+def unknown_value_error(key: str, noun: str, value: str, valid: Iterable[str]) -> str:
+    return f"{key}: unknown {noun} {value!r} (choose from {', '.join(valid)})"
+
+
+def empty_text_errors(key: str, text: str) -> Iterator[str]:
+    if not text.strip():
+        yield f"{key}: must not be empty"

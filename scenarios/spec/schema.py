@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 from msgspec import inspect as types
 
-from scenarios.spec.aliases import join_key, released_key, released_value, standard_key, standard_value
+from scenarios.spec.aliases import documented_key, documented_value, internal_key, internal_value, join_key
 
 _INVALID: Any = object()  # the result of checking a value that cannot be repaired
 _VALUE_CHARS_MAX = 40
@@ -87,10 +87,10 @@ class SchemaCheck:
         """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
         message = f"expected {_describe_type(schema_type)}, not {_format_value(value)}"
         if isinstance(schema_type, types.LiteralType):
-            guess = _closest_match(str(value), (standard_value(str(option)) for option in schema_type.values))
+            guess = _closest_match(str(value), (documented_value(str(option)) for option in schema_type.values))
             self._add_error(path, message + _format_suggestion(guess))
             return (
-                released_value(path, guess) if guess and released_value(path, guess) in schema_type.values else _INVALID
+                internal_value(path, guess) if guess and internal_value(path, guess) in schema_type.values else _INVALID
             )
         if isinstance(schema_type, types.StrType) and isinstance(value, int | float):
             self._add_error(path, f"{message}; put it in quotes")
@@ -125,15 +125,15 @@ class SchemaCheck:
         """Report an unknown key. Return the valid key that was probably meant, or None if there is no good guess."""
         if len(self.errors) >= self._errors_max:
             return None
-        if released_key(path, key) in fields:
+        if internal_key(path, key) in fields:
             self._add_error(
-                join_key(path, key), f"`{key}` and `{released_key(path, key)}` are the same key; remove one"
+                join_key(path, key), f"`{key}` and `{internal_key(path, key)}` are the same key; remove one"
             )
             return None
-        valid = [standard_key(path, name) for name in fields]
+        valid = [documented_key(path, name) for name in fields]
         guess = _closest_match(key, [*valid, *fields])
         self._add_error(join_key(path, key), f"unknown key{_format_suggestion(guess)}; valid keys: {', '.join(valid)}")
-        name = released_key(path, guess) if guess else None
+        name = internal_key(path, guess) if guess else None
         # A guess is unusable if the table already has that key, or if the value has the wrong type for it.
         if name is None or name in table or not _has_expected_type(fields[name].type, table[key]):
             return None
@@ -187,7 +187,7 @@ def _describe_type(schema_type: types.Type) -> str:
         case types.TupleType():
             return f"an array of {len(schema_type.item_types)} values"
         case types.LiteralType():
-            return f"one of {', '.join(sorted(standard_value(str(value)) for value in schema_type.values))}"
+            return f"one of {', '.join(sorted(documented_value(str(value)) for value in schema_type.values))}"
         case _:
             return _SCALARS[type(schema_type)][1]
 

@@ -15,9 +15,9 @@ from pathlib import Path
 from cluster.commands.words import did_you_mean
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
-from scenarios.spec.alerts import parse_conditioned_source
 from scenarios.spec.drill import DrillSpec
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER, Source, kind_of
+from scenarios.spec.expressions import parse_conditioned_source
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, Source, kind_of
 from scenarios.verdict.metrics import evaluate_metric, expression_sources
 
 

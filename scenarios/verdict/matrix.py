@@ -17,7 +17,8 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.spec.model import IncidentSpec, resolve_settings
+from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.settings import resolve_settings
 from scenarios.verdict.report import violations_by_rule
 
 _LINE_WIDTH = 80

@@ -23,8 +23,9 @@ import msgspec
 
 from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired
-from scenarios.spec.alerts import Alert, ConditionedSource, Term, parse_terms
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER, Source, evaluate_test, field, format_value
+from scenarios.spec.alerts import Alert
+from scenarios.spec.expressions import ConditionedSource, Term, parse_terms
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, Source, evaluate_test, field, format_value
 
 EVALUATION_INTERVAL_NS = 100_000_000
 NS_PER_S = 1_000_000_000

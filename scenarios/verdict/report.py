@@ -29,9 +29,9 @@ from scenarios.original_reports import ReportRow
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, fault_name, format_incident_number, variant_name
 from scenarios.spec.faults import Fault
-from scenarios.spec.model import IncidentSpec, OriginalReport
+from scenarios.spec.incident import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
-from scenarios.spec.view import View, rule_display_name
+from scenarios.spec.view_tables import View, rule_display_name
 from scenarios.verdict.verdicts import LatestVerdict
 
 _VIOLATIONS_SHOWN_MAX = 3

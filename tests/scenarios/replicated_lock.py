@@ -14,7 +14,7 @@ from scenarios.catalog import load_incident
 from scenarios.run.runner import RunOptions, run
 from scenarios.spec.backends import Backend
 from scenarios.spec.faults import Fault
-from scenarios.spec.links import Link
+from scenarios.spec.links import LinkSpec
 
 if __name__ == "__main__":
     incident = load_incident("stale-lock-holder")
@@ -24,7 +24,7 @@ if __name__ == "__main__":
             **incident.spec.backends,
             "redis": Backend(description="x", count=2, replicate=True, when="lock=redis"),
         },
-        links=(Link("redis2", "redis"),),
+        links=(LinkSpec("redis2", "redis"),),
         faults=(
             *incident.spec.faults,
             Fault(do="cut", target="redis1 | redis2", on="trace:worker.holds_all@w1", ms="200"),

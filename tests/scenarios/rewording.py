@@ -9,7 +9,7 @@ from functools import cache
 from zlib import crc32
 
 from scenarios.catalog import incident_file
-from scenarios.spec.model import parse_spec
+from scenarios.spec.parser import parse_spec
 
 # Keys of an incident spec that hold text for people, or that refer to such text elsewhere in the spec.
 SPEC_PROSE = {

@@ -22,7 +22,7 @@ from scenarios.drill.scoring import SERVED_MIN
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
-from scenarios.spec.model import IncidentSpec
+from scenarios.spec.incident import IncidentSpec
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.report import check_case, compare_pair
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify

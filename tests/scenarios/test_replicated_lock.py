@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from scenarios.records import Records
-from scenarios.spec.links import Link, plan_proxies
+from scenarios.spec.links import LinkSpec, plan_proxies
 from scenarios.verdict.verdicts import read_verdict
 
 ROOT = Path(__file__).resolve().parents[2]
 
 
 def test_a_replica_has_one_proxy_to_each_other_server() -> None:
-    (one,) = plan_proxies([Link("redis2", "redis")], {"redis": ("redis1", "redis2")})
+    (one,) = plan_proxies([LinkSpec("redis2", "redis")], {"redis": ("redis1", "redis2")})
     assert (one.name, one.src, one.dst, one.server_index) == ("x1", "redis2", "redis1", 0)
 
 

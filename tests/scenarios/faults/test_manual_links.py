@@ -16,7 +16,8 @@ from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.record_writer import LineFile
 from scenarios.records import Records
 from scenarios.spec.faults import Fault
-from scenarios.spec.links import LinkRule, Pair
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
 
 RUN = incident_dialect(("w1", "w2", "payd", "redis"), {})
 
@@ -25,10 +26,10 @@ class Edge:
     def __init__(self, name: str, *ends: str) -> None:
         self.name = name
         self.pairs = frozenset({(ends[0], ends[1]), (ends[1], ends[0])})
-        self.rules: dict[Pair, LinkRule] = {}
+        self.rules: dict[DirectedLink, LinkRule] = {}
         self.version = 0
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self.version, self.rules = version, dict(rules)
 
 

@@ -16,7 +16,8 @@ from scenarios.kit.rpc import Request
 from scenarios.record_writer import LineFile
 from scenarios.records import Records
 from scenarios.spec.faults import Fault
-from scenarios.spec.links import LinkRule, Pair
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
 
 LINK = ("checkout", "payd")
 RUN = incident_dialect(LINK, {})
@@ -27,10 +28,10 @@ class Proxy:
     pairs = frozenset({LINK, LINK[::-1]})
 
     def __init__(self) -> None:
-        self.rules: dict[Pair, LinkRule] = {}
+        self.rules: dict[DirectedLink, LinkRule] = {}
         self.version = 0
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self.version, self.rules = version, dict(rules)
 
 
@@ -64,7 +65,7 @@ class Run:
         caught = self.response_faults.claim(Request(number, "charge", args))
         if caught is None:
             return None
-        self.timeline.on_response_fault(caught.fault.step, caught.value)
+        self.timeline.on_response_fault(caught.fault.fault_index, caught.value)
         self.applied()
         return caught.fault.hold_ms or 0.0
 

@@ -17,7 +17,8 @@ from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile
 from scenarios.records import Records
 from scenarios.spec.faults import Fault
-from scenarios.spec.links import LinkRule, Pair
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.link_targets import DirectedLink
 
 AT_LINE = Fault(on="failpoint:pay.before@w1", do="pause", target="w1", ms="ttl_ms * 2", nth=3, hold=True)
 ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", ms="ttl_ms", nth=2)
@@ -54,10 +55,10 @@ class FakeInjector:
     pairs = frozenset({("w1", "redis"), ("redis", "w1")})
 
     def __init__(self) -> None:
-        self.applied_rules: list[tuple[int, dict[Pair, LinkRule]]] = []
+        self.applied_rules: list[tuple[int, dict[DirectedLink, LinkRule]]] = []
         self.healed = asyncio.Event()
 
-    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
+    def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self.applied_rules.append((version, dict(rules)))
         if not rules:
             self.healed.set()

@@ -15,7 +15,7 @@ from cluster.faults.plan import LinkFault
 from scenarios.kit.process import Process
 from scenarios.kit.proxy import Proxy
 from scenarios.process_messages import ProcessMessage, ResponseIntercepted, RulesApplied, SetLinkRules
-from scenarios.spec.links import LinkRule, ResponseFault
+from scenarios.spec.link_rules import LinkRule, ResponseFault
 
 HEALTHY = LinkRule(LinkFault("a", "b"))
 CUT = LinkRule(LinkFault("a", "b", cut=True))

@@ -20,7 +20,7 @@ from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from scenarios.kit.proxy import CONNECTIONS_MAX, _UnidentifiedConnection
 from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient, serve
-from scenarios.spec.links import LinkRule
+from scenarios.spec.link_rules import LinkRule
 from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
 
 

@@ -15,7 +15,7 @@ import pytest
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from scenarios.kit.proxy_callers import identify_caller
-from scenarios.spec.links import LinkRule
+from scenarios.spec.link_rules import LinkRule
 from tests.scenarios.kit.proxied import RunningProxy, running
 from tests.scenarios.kit.test_proxy import shouting_on
 

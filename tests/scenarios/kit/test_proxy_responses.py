@@ -7,7 +7,7 @@ import pytest
 from cluster.core.errors import ProtocolError
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 from scenarios.kit.rpc import IN_FLIGHT_MAX, Request, Response
-from scenarios.spec.links import ResponseFault
+from scenarios.spec.link_rules import ResponseFault
 
 DROPS = ResponseFault(0, "payment", ("p-1", "p-2"), hits=1)
 HOLDS = ResponseFault(1, "payment", ("p-1",), hits=2, method="charge", hold_ms=5.0)
@@ -20,7 +20,7 @@ def caught(response_faults: ResponseFaults, *calls: tuple[str, str]) -> list[int
         in_flight = InFlightCalls(response_faults)
         in_flight.track(Request(number, method, {"payment": payment}))
         by = in_flight.pop_claim(Response(number, 200, {}))
-        found.append(None if by is None else by.fault.step)
+        found.append(None if by is None else by.fault.fault_index)
     return found
 
 

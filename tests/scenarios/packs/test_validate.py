@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.packs.scaffold import FILES, TEMPLATE
-from scenarios.spec.model import check_spec
+from scenarios.spec.parser import check_spec
 from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template
 from tui.cli import run
 

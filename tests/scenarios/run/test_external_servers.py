@@ -14,10 +14,10 @@ from scenarios.run.external_servers import (
     probe_external_servers,
     why_unusable,
 )
-from scenarios.spec.aliases import standard_value
+from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend
 from scenarios.spec.faults import Fault
-from scenarios.spec.model import IncidentSpec
+from scenarios.spec.incident import IncidentSpec
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
 STALE = load_incident("stale-lock-holder").spec
@@ -42,7 +42,7 @@ def card_with(fault: Fault) -> IncidentSpec:
 def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
     with pytest.raises(UsageError) as caught:
         check_external_servers(card_with(fault), RAFT, URLS)
-    subject = f"fault[1] of stale-lock-holder ({standard_value(fault.do)})"
+    subject = f"fault[1] of stale-lock-holder ({documented_value(fault.do)})"
     said = f"--backend kv: {subject} requires servers that faultline starts itself"
     assert str(caught.value) == f"{said} (try --backend kv=etcd)"
     check_external_servers(card_with(fault), RAFT, {})

@@ -13,7 +13,8 @@ from cluster.faults.plan import LinkFault
 from scenarios.process_messages import RunnerMessage, SetLinkRules
 from scenarios.records import RunParams
 from scenarios.run.proxies import Proxies, prepare_proxies
-from scenarios.spec.links import Link, LinkRule
+from scenarios.spec.link_rules import LinkRule
+from scenarios.spec.links import LinkSpec
 
 PARAMS = RunParams("slug", "broken", {"far_ms": "40"}, seed=1, scale=2.0)
 GROUPS = {"redis": ("redis",), "kv": ("kv1", "kv2"), "mqtt": ("mqtt",)}
@@ -21,7 +22,12 @@ URLS = {
     "redis": ("redis://:secret@127.0.0.1:6379/0",),
     "kv": ("raft://:ab@127.0.0.1:7001/n1", "raft://:ab@127.0.0.1:7002/n2"),
 }
-LINKS = (Link("w1", "payd"), Link("w1", "redis", delay_ms="far_ms", jitter_ms=1), Link("w2", "kv"), Link("w2", "mqtt"))
+LINKS = (
+    LinkSpec("w1", "payd"),
+    LinkSpec("w1", "redis", delay_ms="far_ms", jitter_ms=1),
+    LinkSpec("w2", "kv"),
+    LinkSpec("w2", "mqtt"),
+)
 
 
 def proxies(stack: ExitStack, urls: dict[str, tuple[str, ...]] = URLS) -> Proxies:
@@ -70,7 +76,7 @@ def test_only_the_address_changes_and_only_for_the_links_source() -> None:
 
 def test_link_to_one_server_does_not_affect_the_others() -> None:
     with ExitStack() as stack:
-        found = prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
+        found = prepare_proxies([LinkSpec("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
         assert found.names == ("x1",)
         assert found.process_args("x1")["dst"] == "kv2"
         assert found.proxied_urls("w1", URLS)["kv"][0] == URLS["kv"][0]
@@ -78,7 +84,7 @@ def test_link_to_one_server_does_not_affect_the_others() -> None:
         assert found.servers_by_backend == {"kv": ("kv1", "kv2")}
         one = {"kv": ("etcd://127.0.0.1:1",)}
         with pytest.raises(UsageError, match=r"kv: this incident needs server kv2, .*\(1 given\)"):
-            prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
+            prepare_proxies([LinkSpec("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
 
 
 def test_external_backend_may_have_more_servers() -> None:

@@ -17,7 +17,7 @@ from scenarios.records import RunParams
 from scenarios.run.backend_overrides import check_packages, check_urls
 from scenarios.run.servers import PeerLinkInjector, Servers, prepare_servers
 from scenarios.spec.backends import Backend
-from scenarios.spec.links import LinkRule
+from scenarios.spec.link_rules import LinkRule
 from tests.cluster.backends.etcd.real import ETCD
 
 PARAMS = RunParams("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)

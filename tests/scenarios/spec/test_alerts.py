@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.spec.model import parse_spec
+from scenarios.spec.parser import parse_spec
 from tests.scenarios.spec.test_model import TEXT
 
 

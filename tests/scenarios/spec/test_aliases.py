@@ -8,9 +8,9 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import fault_name
-from scenarios.spec.aliases import standard_value
+from scenarios.spec.aliases import documented_value
 from scenarios.spec.faults import FaultType
-from scenarios.spec.model import parse_spec
+from scenarios.spec.parser import parse_spec
 
 SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
     encoding="utf-8"
@@ -94,4 +94,4 @@ def test_malformed_tables_are_reported_by_validation(table):
 
 
 def test_spec_errors_and_reports_use_the_same_verb_names():
-    assert [*map(standard_value, get_args(FaultType))] == [*map(fault_name, get_args(FaultType))]
+    assert [*map(documented_value, get_args(FaultType))] == [*map(fault_name, get_args(FaultType))]

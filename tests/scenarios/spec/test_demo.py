@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.spec.model import parse_spec
+from scenarios.spec.parser import parse_spec
 from scenarios.spec.questions import build_questions
 from tests.scenarios.spec.test_model import TEXT
 

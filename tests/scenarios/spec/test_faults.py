@@ -10,7 +10,7 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.catalog import CatalogEntry, list_entries
-from scenarios.spec.model import parse_spec
+from scenarios.spec.parser import parse_spec
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
 BEFORE, _, _REST = FILE.read_text(encoding="utf-8").partition("[[fault]]")

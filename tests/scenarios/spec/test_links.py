@@ -1,24 +1,13 @@
-"""Link selectors, and the rules that active faults give each link."""
+"""LinkSpec selectors, and the rules that active faults give each link."""
 
 from __future__ import annotations
 
 import pytest
 
 from cluster.faults.plan import LinkFault
-from scenarios.spec.links import (
-    ActiveLinkFault,
-    Link,
-    LinkRule,
-    LinkTarget,
-    Pair,
-    ResponseFault,
-    crossing_pairs,
-    parse_link_target,
-    parse_one_way_link,
-    plan_proxies,
-    proxies_between_members,
-    rules_by_link,
-)
+from scenarios.spec.link_rules import ActiveNetworkFault, LinkRule, ResponseFault, rules_by_link
+from scenarios.spec.link_targets import DirectedLink, LinkTarget, crossing_pairs, parse_link_target, parse_one_way_link
+from scenarios.spec.links import LinkSpec, plan_peer_proxies, plan_proxies
 
 GROUPS = {"kv": ("kv1", "kv2", "kv3"), "redis": ("redis",)}
 ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv"]}
@@ -47,11 +36,11 @@ def test_sides_are_parsed_as_on_the_command_line(target: str, sides: LinkTarget 
 
 
 @pytest.mark.parametrize(("target", "way"), [("a>b", ("a", "b")), ("a | b", None), ("a b > c", None)])
-def test_arrow_selects_one_direction_of_a_link(target: str, way: Pair | None) -> None:
+def test_arrow_selects_one_direction_of_a_link(target: str, way: DirectedLink | None) -> None:
     assert parse_one_way_link(target) == way
 
 
-def across(target: str) -> set[Pair]:
+def across(target: str) -> set[DirectedLink]:
     sides = parse_link_target(target)
     assert sides is not None
     return set(crossing_pairs(sides, lambda word: ROLES.get(word, (word,))))
@@ -65,11 +54,11 @@ def test_partition_is_bidirectional_and_an_arrow_is_one_way() -> None:
     assert across("kv.leader > kv") == {("kv2", "kv1"), ("kv2", "kv3")}  # no link from a node to itself
 
 
-AB: Pair = ("a", "b")
+AB: DirectedLink = ("a", "b")
 
 
-def standing(step: int, do: str, **numbers: float) -> ActiveLinkFault:
-    return ActiveLinkFault(step, do, frozenset({AB}), **numbers)
+def standing(step: int, do: str, **numbers: float) -> ActiveNetworkFault:
+    return ActiveNetworkFault(step, do, frozenset({AB}), **numbers)
 
 
 def test_rules_compose_in_any_order() -> None:
@@ -85,7 +74,7 @@ def test_rules_compose_in_any_order() -> None:
 def test_response_faults_accumulate_and_resets_persist() -> None:
     eaten, held = ResponseFault(0, "payment", ("p-1",), 1), ResponseFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
     steps = [
-        ActiveLinkFault(i, "drop_response", frozenset({AB}), response_fault=answers)
+        ActiveNetworkFault(i, "drop_response", frozenset({AB}), response_fault=answers)
         for i, answers in enumerate((eaten, held))
     ]
     assert rules_by_link(steps, {AB: 2})[AB] == LinkRule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
@@ -94,7 +83,7 @@ def test_response_faults_accumulate_and_resets_persist() -> None:
 
 
 def test_each_server_of_a_group_gets_a_proxy() -> None:
-    links = (Link("w1", "payd"), Link("w1", "kv"))
+    links = (LinkSpec("w1", "payd"), LinkSpec("w1", "kv"))
     assert [(one.name, one.src, one.dst) for one in plan_proxies(links, GROUPS)] == [
         ("x1", "w1", "payd"),
         ("x2", "w1", "kv1"),
@@ -104,12 +93,12 @@ def test_each_server_of_a_group_gets_a_proxy() -> None:
 
 
 def test_each_members_proxy_covers_its_links_to_all_peers() -> None:
-    one, two, _ = proxies_between_members("kv", GROUPS["kv"])
+    one, two, _ = plan_peer_proxies("kv", GROUPS["kv"])
     assert (one.name, one.src, one.dst, one.callers) == ("x-kv1", "kv", "kv1", ("kv2", "kv3"))
     assert one.pairs == {("kv1", "kv2"), ("kv2", "kv1"), ("kv1", "kv3"), ("kv3", "kv1")}
     assert one.pairs & two.pairs == {("kv1", "kv2"), ("kv2", "kv1")}  # each may call the other
 
 
 def test_link_to_one_server_gets_one_proxy() -> None:
-    (one,) = plan_proxies([Link("w1", "kv3")], GROUPS)
+    (one,) = plan_proxies([LinkSpec("w1", "kv3")], GROUPS)
     assert (one.dst, one.backend, one.server_index) == ("kv3", "kv", 2)

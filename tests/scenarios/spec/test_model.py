@@ -12,9 +12,10 @@ import scenarios
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
 from scenarios.spec.backends import needed_backends
-from scenarios.spec.model import parse_spec, resolve_settings, spec_for_settings, with_live_setting, without_faults
+from scenarios.spec.parser import parse_spec
 from scenarios.spec.parts import duration_ms
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
+from scenarios.spec.settings import resolve_settings, spec_for_settings, with_live_setting, without_faults
 from scenarios.verdict.matrix import name_of_run, plan_runs
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"

@@ -1,0 +1,112 @@
+"""The tables of an on-call drill that select records from a run: `[[drill.evidence]]` and `[drill.detail]`.
+
+A selection can depend on the violations that the incident's oracle found. Each violation has *subjects*, which are the
+things that it concerns, such as an order ID, and *cites* the records that prove it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, Literal
+
+import msgspec
+
+from scenarios.spec.expressions import conditioned_source_errors
+from scenarios.spec.parts import SpecTable, empty_text_errors, unknown_value_error
+
+FAULTED: Final = "faulted"  # see `EvidenceRule.gap_process`
+
+
+class RecordSelection(SpecTable, frozen=True, kw_only=True):
+    """The keys with which a table selects records: a source, and filters that apply in the order listed here.
+
+    Attributes:
+        source: The records to start from, such as `ledger/payd:charged`, optionally with `where` conditions.
+        subject_field: Keep the records in which this field holds a subject of a violation.
+        faulted_process_field: Keep the records in which this field names a process that a fault paused or terminated,
+            or whose clock it skewed.
+        only_cited: Whether to keep only the records that a violation cites.
+        when: Keep the records that were written in this period. "before_fault" and "after_fault" are relative to the
+            start of the first fault.
+        first, last: Keep only this many of the earliest or latest records.
+        per_field: Apply `first` and `last` separately for each value of this field.
+    """
+
+    source: str = msgspec.field(default="", name="of")
+    violating: str = msgspec.field(default="", name="violating")
+    faulted: str = msgspec.field(default="", name="faulted")
+    cited: bool = msgspec.field(default=False, name="cited")
+    when: Literal["always", "workload", "before_fault", "during_fault", "after_fault"] = "always"
+    first: int = 0
+    last: int = 0
+    per: str = msgspec.field(default="", name="per")
+
+
+class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
+    """A `[[drill.evidence]]` table, which selects records that show the root cause.
+
+    Attributes:
+        gap_process: Instead of a `source`, select the records just before and after this process's longest silence.
+            With "faulted", select the records just before and after each injected pause or termination.
+        shows: What the selected records show, for the review after the drill.
+    """
+
+    gap: str = msgspec.field(default="", name="gap")
+    shows: str = ""
+
+
+class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
+    """The `[drill.detail]` table: a question that only the records can answer, such as which order was charged twice.
+
+    If `source` is set, the correct answers are the values of `field` in the selected records. Otherwise,
+    `answer_kind` says what they are.
+
+    Attributes:
+        question: What the trainee is asked. It must not reveal the root cause.
+        answer_kind: One of these:
+            - "subject": The first subject of each violation.
+            - "faulted": The processes that a fault paused or terminated, or whose clock it skewed.
+            - "link": The network links that had a fault.
+            - "release": The setting change that started the incident, which the trainee sees as a software release.
+        rule: With "subject", use only the violations of this rule.
+    """
+
+    question: str
+    field: str = "process"
+    answer: Literal["subject", "faulted", "link", "release"] = msgspec.field(default="subject", name="answer")
+    rule: str = ""
+
+
+def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str, ...]) -> Iterator[str]:
+    if not selection.source:
+        for option in msgspec.structs.fields(RecordSelection):
+            if getattr(selection, option.name) != option.default:
+                yield f"{key}.{option.encode_name}: applies only to the records of `of`; add `of` or remove this key"
+        return
+    yield from conditioned_source_errors(f"{key}.of", selection.source, processes)
+    for name, count in (("first", selection.first), ("last", selection.last)):
+        if count < 0:
+            yield f"{key}.{name}: expected a positive number, not {count}"
+    if selection.per and not (selection.first or selection.last):
+        yield f"{key}.per: applies only to `first` and `last`; add one of them or remove this key"
+
+
+def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
+    if bool(rule.source) == bool(rule.gap):
+        yield f"{key}: expected exactly one of the keys `of` and `gap`"
+    if rule.gap and rule.gap not in (FAULTED, *processes):
+        yield unknown_value_error(f"{key}.gap", "process", rule.gap, (FAULTED, *processes))
+    yield from _selection_errors(key, rule, processes)
+
+
+def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
+    yield from empty_text_errors("drill.detail.question", detail.question)
+    yield from _selection_errors("drill.detail", detail, processes)
+    if detail.source and detail.answer != "subject":
+        yield "drill.detail.answer: cannot be combined with `of`; remove one of them"
+    if not detail.source and detail.field != "process":
+        yield "drill.detail.field: applies only to the records of `of`; add `of` or remove this key"
+    if detail.rule and (detail.source or detail.answer != "subject"):
+        yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
+    if detail.answer == "release" and baseline_variant == "broken":
+        yield 'drill.detail.answer: "release" requires an incident triggered by a release; set baseline = "fixed"'

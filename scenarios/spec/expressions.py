@@ -1,0 +1,154 @@
+"""Parses metric expressions, with which an incident spec computes a number from a run's records.
+
+For example, `surplus ledger/payd:charged by order` counts the duplicate charges of all orders. `surplus` is the
+function, `ledger/payd:charged` is a source of records (`scenarios.spec.sources`), and `order` is a record field.
+
+Below, S and T are sources, and F and G are fields. S may have a filter, as in `ledger:refused where left > 0`.
+
+    count S                         the number of records
+    sum F S                         the sum of F
+    newest F S                      the latest value of F
+    most S by F                     the highest number of records with the same F
+    surplus S by F                  duplicates: the number of records with the same F as an earlier record
+    distinct F S by G               disagreements: the number of G values, such as keys, for which the processes
+                                    last recorded different F values
+    lacking S by F in T after 2s    missing items: the number of F values that have been in S for 2 s but are not in T
+    oldest S by F until T           the longest time, in seconds, that an F value in S has waited to appear in T
+    stale F S by G than T           stale reads: the number of reads in S whose F, such as a version, is lower than
+                                    that of an earlier write in T with the same G
+    silence S                       the seconds since the last record
+    share S of T                    the count of S as a percentage of the count of T
+
+Commas list several fields (`by order,user`), or several sources that together form T. `A - B` subtracts one expression
+from another. If a run is slowed down by some factor, the results of `oldest` and `silence` are divided by that factor.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+import msgspec
+
+from scenarios.spec.sources import Source, parse_source, source_errors
+
+_CONDITION = re.compile(r"([a-z_][a-z0-9_]*) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
+_SOURCE_ARGUMENT = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
+_FIELD_ARGUMENT = r"(?P<field>[a-z_][a-z0-9_]*)"
+_GROUP_BY_ARGUMENT = r"(?P<by>[a-z0-9_,]+)"
+_OTHER_SOURCES_ARGUMENT = r"(?P<other>\S+:\S+)"
+# Function name -> the syntax of its arguments.
+_FUNCTION_PATTERNS = {
+    function: re.compile(f"{function} {rest}\\Z")
+    for function, rest in {
+        "count": _SOURCE_ARGUMENT,
+        "sum": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}",
+        "newest": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}",
+        "most": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "surplus": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "distinct": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "lacking": (
+            f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} in {_OTHER_SOURCES_ARGUMENT}(?: after (?P<after>[0-9.]+)s)?"
+        ),
+        "oldest": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} until {_OTHER_SOURCES_ARGUMENT}",
+        # A record of T counts as earlier if it existed when the request of the record in S was sent.
+        "stale": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}(?: by {_GROUP_BY_ARGUMENT})? than {_OTHER_SOURCES_ARGUMENT}",
+        "silence": _SOURCE_ARGUMENT,
+        "share": f"{_SOURCE_ARGUMENT} of {_OTHER_SOURCES_ARGUMENT}",
+    }.items()
+}
+_MINUS_OPERATOR = re.compile(r" (?:-|−) ")
+
+
+class Condition(msgspec.Struct, frozen=True):
+    """A filter on a record field. `test` is a comparison, such as `> 0`."""
+
+    field: str
+    test: str
+
+
+class ConditionedSource(msgspec.Struct, frozen=True):
+    """A record source with the conditions of its `where` clause, such as `ledger:refused where left > 0`."""
+
+    source: Source
+    where: tuple[Condition, ...] = ()
+
+
+class Term(msgspec.Struct, frozen=True):
+    """One operand of a metric expression: a function with its arguments, such as `lacking S by F in T after 2s`.
+
+    Attributes:
+        function: The function's name, such as "lacking".
+        source: The main record source, S.
+        field: The record field whose values the function reads, as in `sum F S`; "" if it reads none.
+        other_sources: The sources that form T.
+        after_s: The waiting time of `lacking`.
+    """
+
+    function: str
+    of: ConditionedSource
+    field: str = ""
+    by: tuple[str, ...] = ()
+    others: tuple[ConditionedSource, ...] = ()
+    after_s: float = 0.0
+
+
+def parse_terms(expression: str) -> tuple[Term, ...]:
+    """Parse a validated metric expression. Terms after the first are subtracted from it."""
+    return tuple(map(_parse_term, _MINUS_OPERATOR.split(expression)))
+
+
+def _parse_term(text: str) -> Term:
+    match = _FUNCTION_PATTERNS[text.partition(" ")[0]].match(text)
+    assert match is not None, text
+    groups = match.groupdict()
+    by = groups.get("by") or ""
+    others = tuple(
+        ConditionedSource(parse_source(source_text))
+        for source_text in (groups.get("other") or "").split(",")
+        if source_text
+    )
+    return Term(
+        text.partition(" ")[0],
+        parse_conditioned_source(groups["of"]),
+        groups.get("field") or "",
+        tuple(filter(None, by.split(","))),
+        others,
+        float(groups.get("after") or 0),
+    )
+
+
+def parse_conditioned_source(text: str) -> ConditionedSource:
+    """Parse a validated record source with an optional `where` clause."""
+    source, _, conditions = text.partition(" where ")
+    found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
+    return ConditionedSource(
+        parse_source(source),
+        tuple(Condition(match[1], f"{'==' if match[2] == '=' else match[2]} {match[3]}") for match in found if match),
+    )
+
+
+def expression_errors(key: str, expression: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of a metric expression, each starting with `key`."""
+    for text in _MINUS_OPERATOR.split(expression):
+        yield from _term_errors(key, text, processes)
+
+
+def _term_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
+    function = text.partition(" ")[0]
+    match = _FUNCTION_PATTERNS[function].match(text) if function in _FUNCTION_PATTERNS else None
+    if match is None:
+        yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_FUNCTION_PATTERNS)})"
+        return
+    yield from conditioned_source_errors(key, match["of"], processes)
+    for source_text in filter(None, (match.groupdict().get("other") or "").split(",")):
+        yield from source_errors(key, source_text, processes)
+
+
+def conditioned_source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of a record source with an optional `where` clause."""
+    source, _, conditions = text.partition(" where ")
+    yield from source_errors(key, source, processes)
+    for condition in conditions.split(" and ") if conditions else ():
+        if not _CONDITION.match(condition):
+            yield f"{key}: expected a condition such as 'left > 0', not {condition!r}"

@@ -1,0 +1,135 @@
+"""Parses the text of an incident spec (`incident.toml`) into an `IncidentSpec`.
+
+An invalid spec never starts a run. All of its errors are reported at once, each with its file, line and key.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from itertools import islice
+from typing import Any
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
+from cluster.text.plaintext import look_alike_hint
+from scenarios.spec.aliases import convert_to_internal_names, path_as_written
+from scenarios.spec.consistency import numbered_process_names, spec_errors
+from scenarios.spec.faults import expand_in_turn_faults
+from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.numbers import number_errors, without_invalid_numbers
+from scenarios.spec.positions import line_by_key, nearest_line
+from scenarios.spec.processes import expand_process_counts
+from scenarios.spec.schema import SchemaCheck
+
+ERRORS_SHOWN_MAX = 100
+_TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")  # a key path inside the text of an error message
+
+
+class Problem(msgspec.Struct, frozen=True):
+    """One validation error. `line` is 0 if it concerns the whole file, and `key` is the path of a spec key, or ""."""
+
+    file: str
+    line: int
+    key: str
+    message: str
+
+    def __str__(self) -> str:
+        location = f"{self.file}:{self.line}" if self.line else self.file
+        return ": ".join(filter(None, (location, self.key, self.message)))
+
+
+class SpecCheck(msgspec.Struct, frozen=True):
+    """The result of validating a spec.
+
+    Attributes:
+        spec: The spec as written, with invalid values replaced; None if the text is not TOML.
+        spellings: The name that the file uses for each key or table, such as `{"toggle": "setting"}`.
+        line_numbers: The line of each key, by its path as the file spells it, such as `setting[0].name`.
+    """
+
+    file: str
+    spec: IncidentSpec | None
+    problems: tuple[Problem, ...]
+    spellings: dict[str, str] = {}
+    line_numbers: dict[str, int] = {}
+
+    def locate(self, error: str) -> Problem:
+        """Convert an error such as "toggle[0].name: ..." to a `Problem`, with its line and the file's own key names."""
+        path, _, message = error.partition(": ")
+        key = path_as_written(path, self.spellings)
+        message = _TABLE_REFERENCE.sub(lambda table: path_as_written(table[0], self.spellings), message)
+        return Problem(self.file, nearest_line(key, self.line_numbers), key, " ".join(message.splitlines()))
+
+
+def parse_spec(text: str, file: str) -> IncidentSpec:
+    """Parse and validate a spec. Raise `UsageError` with all errors, one per line."""
+    checked = check_spec(text, file)
+    spec = checked.spec
+    if spec is None or checked.problems:
+        raise UsageError("\n".join(map(str, checked.problems)))
+    return msgspec.structs.replace(
+        spec,
+        scenario=msgspec.structs.replace(spec.scenario, title=" ".join(spec.scenario.title.split()) or spec.slug),
+        drill=spec.drill.completed() if spec.has_drill else spec.drill,
+        processes=expand_process_counts(spec.processes),
+        faults=expand_in_turn_faults(spec.faults, numbered_process_names(spec)),
+    )
+
+
+def check_spec(text: str, file: str) -> SpecCheck:
+    """Find all errors of a spec: unknown and missing keys, wrong types, invalid values and broken references."""
+    try:
+        document = parse_toml(text)
+    except DocumentError as error:
+        return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _syntax_hint(error, text)),))
+    spellings = convert_to_internal_names(document)
+    for setting in document["toggle"] if isinstance(document.get("toggle"), list) else ():
+        if isinstance(setting, dict):
+            setting.setdefault("values", [])  # see `_with_implied_allowed_values`
+    errors = list(islice(number_errors(document), ERRORS_SHOWN_MAX))
+    spec = None
+    if not errors:
+        with suppress(msgspec.ValidationError):  # the fast path for a valid spec
+            spec = _with_implied_allowed_values(msgspec.convert(document, IncidentSpec))
+    if spec is not None:
+        errors = list(islice(spec_errors(spec), ERRORS_SHOWN_MAX))
+    else:
+        spec, errors = _repair_and_validate(document, errors)
+    checked = SpecCheck(file, spec, (), spellings, line_by_key(text) if errors else {})
+    problems = sorted(dict.fromkeys(map(checked.locate, errors)), key=lambda problem: problem.line)
+    return msgspec.structs.replace(checked, problems=tuple(problems[:ERRORS_SHOWN_MAX]))
+
+
+def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[IncidentSpec, list[str]]:
+    """Check a document's types, replace its invalid values, and validate the resulting spec.
+
+    `errors` holds the errors found so far. Return the repaired spec and all errors, including those in `errors`.
+    """
+    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
+    spec = _with_implied_allowed_values(msgspec.convert(schema.repaired, IncidentSpec))
+    reported = {error.partition(": ")[0] for error in errors}
+    for error in islice(spec_errors(spec), ERRORS_SHOWN_MAX):
+        path = error.partition(": ")[0]
+        if path not in reported and not schema.is_side_effect(path):
+            errors.append(error)
+    return spec, [*schema.errors, *errors]
+
+
+def _with_implied_allowed_values(spec: IncidentSpec) -> IncidentSpec:
+    """Give each setting that lists no values its broken and fixed values."""
+    settings = tuple(
+        msgspec.structs.replace(setting, values=setting.values or tuple(dict.fromkeys((setting.broken, setting.fixed))))
+        for setting in spec.settings
+    )
+    return msgspec.structs.replace(spec, settings=settings)
+
+
+def _syntax_hint(error: DocumentError, text: str) -> str:
+    """Return the column of a syntax error, and a hint if its line has a look-alike character."""
+    if not isinstance(error, TomlSyntaxError):
+        return ""
+    column = f" (column {error.column})" if error.column else ""
+    return column + look_alike_hint(text.split("\n")[error.line - 1])
