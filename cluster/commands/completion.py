@@ -12,7 +12,7 @@ from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
-from cluster.commands.tuning import TUNABLE_FIELDS, match_field
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS, match_field
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import VERBS, verb_at
 from cluster.commands.words import IncompleteCommand

@@ -8,14 +8,13 @@ the file that a lab writes with `--record`. It contains a history, and starts wi
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Generator, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.check.formats import detect_format, entries, jsonl
+from cluster.check.formats import entries
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
-from cluster.check.formats.line_limits import LineLimits
 from cluster.check.history_checker import STEPS_MAX, check_history
 from cluster.check.initial_values import UNSTATED
 from cluster.check.models import State
@@ -25,16 +24,11 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_workload
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.session.recording_format import MARK
-from cluster.text.input_files import read_input, starts_with
-from cluster.text.input_limits import HISTORY_BYTES_MAX
-from cluster.text.plaintext import TextDecodeError, decode_text
+from cluster.session.history_input import TEXT_SOURCE_NAME, OpenHistory, read_entries
+from cluster.session.history_input import source_name as source_name  # MOVED
+from cluster.text.plaintext import TextDecodeError
 
 REGISTER_WORKLOAD = "lin-kv"
-_TEXT_SOURCE = "history"  # in messages, the name of a history that is not in a file
-_JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
-# Files in a Jepsen store directory, in order of preference.
-_JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
 
 
 class CheckOptions(NamedTuple):
@@ -88,17 +82,17 @@ def check_file(path: str, options: CheckOptions, observer: CheckObserver) -> Reg
     with translate_errors(source_name(path)):
         skipped = SkipReasons()
         with observer.loading():
-            parser, recording = _read_entries(path, options.format, skipped, observer)
-        return _check(_OpenHistory(path, parser, skipped, recording, parser), options, observer, started_s)
+            parser, recording = read_entries(path, options.format, skipped, observer.warn)
+        return _check(OpenHistory(path, parser, skipped, recording, parser), options, observer, started_s)
 
 
 def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
     """Check the history in `text`. Raise `UsageError` if it is malformed."""
     started_s = time.perf_counter()
-    with translate_errors(_TEXT_SOURCE):
+    with translate_errors(TEXT_SOURCE_NAME):
         skipped = SkipReasons()
         parser = entries(text, options.format, skipped)
-        return _check(_OpenHistory("", parser, skipped, None, parser), options, observer, started_s)
+        return _check(OpenHistory("", parser, skipped, None, parser), options, observer, started_s)
 
 
 @contextmanager
@@ -113,7 +107,7 @@ def translate_errors(source: str) -> Iterator[None]:
 
 
 def _check(
-    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport | WorkloadReport:
     if not options.workload and history.recording is not None and history.recording.workload in WORKLOADS:
         options = options._replace(workload=history.recording.workload)
@@ -127,7 +121,7 @@ def _check(
 
 
 def _check_workload(
-    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> WorkloadReport:
     with observer.loading():
         operations = load_operations(observer.track_reading(history.entries), history.skipped)
@@ -140,7 +134,7 @@ def _check_workload(
 
 
 def _check_registers(
-    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport:
     _reject_unused_options(history.source, REGISTER_WORKLOAD, options)
     with observer.loading():
@@ -158,40 +152,6 @@ def _elapsed_ms(started_s: float) -> float:
 # ---- input ----------------------------------------------------------------------------------------------------------
 
 
-class _RecordedWorkload(NamedTuple):
-    """The workload and consistency models that a recording names. Both are empty for the built-in nodes."""
-
-    workload: str = ""
-    consistency: tuple[str, ...] = ()
-
-
-class _OpenHistory(NamedTuple):
-    """An opened history.
-
-    `path` is "" if the history is not read from a file. `skipped` collects the reasons why input was skipped, and grows
-    as `entries` is consumed. `recording` is None unless the history comes from a recording.
-    """
-
-    path: str
-    entries: Iterator[HistoryEntry]
-    skipped: SkipReasons
-    recording: _RecordedWorkload | None
-    parser: Iterator[HistoryEntry]  # the source of `entries`
-
-    def close(self) -> None:
-        """Free the text of a partly read history."""
-        if isinstance(self.parser, Generator):
-            self.parser.close()
-
-    @property
-    def source(self) -> str:
-        return source_name(self.path) or _TEXT_SOURCE
-
-
-def source_name(path: str) -> str:
-    return "standard input" if path == "-" else path
-
-
 def _reject_unused_options(source: str, workload: str, options: CheckOptions) -> None:
     """Raise `UsageError` for an option that would have no effect on this workload."""
     if options.consistency and (workload not in WORKLOADS or "txn" not in WORKLOADS[workload].functions):
@@ -201,7 +161,7 @@ def _reject_unused_options(source: str, workload: str, options: CheckOptions) ->
         raise UsageError(f"{source}: {option} applies only to registers, not to workload {workload}: omit it")
 
 
-def _load_registers(history: _OpenHistory, options: CheckOptions, observer: CheckObserver) -> Operations:
+def _load_registers(history: OpenHistory, options: CheckOptions, observer: CheckObserver) -> Operations:
     records = history.entries
     skipped = history.skipped
     # A regular file can be reread if the fast path fails.
@@ -211,68 +171,5 @@ def _load_registers(history: _OpenHistory, options: CheckOptions, observer: Chec
             return operations
         history.close()
         skipped = SkipReasons()
-        records, _ = _read_entries(history.path, options.format, skipped, observer)
+        records, _ = read_entries(history.path, options.format, skipped, observer.warn)
     return build_operations(observer.track_reading(records), options.model, skipped)
-
-
-def _read_entries(
-    history: str, format_name: str, skipped: SkipReasons, observer: CheckObserver
-) -> tuple[Iterator[HistoryEntry], _RecordedWorkload | None]:
-    """Return a history's entries, and its workload and consistency models if it is a recording (else None).
-
-    The input text is freed after the last entry has been read.
-    """
-    if Path(history).is_dir():
-        inside = next(
-            (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
-        )
-        raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
-    if history != "-" and starts_with(history, MARK):
-        return _read_recording(history, skipped, observer)
-    data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
-    if data.startswith(MARK):
-        if history == "-" or not Path(history).is_file():
-            raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
-        raise UsageError(f"{history} is a compressed recording: decompress it first")
-    if data.startswith(_JEPSEN_MAGIC):
-        raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return entries(_decode(data, format_name), format_name, skipped), None
-
-
-def _decode(data: bytes, format_name: str) -> str:
-    """Decode a history. Tolerate invalid bytes in a Jepsen log, which also contains other programs' output.
-
-    The log parser still rejects invalid bytes inside an operation.
-    """
-    try:
-        return decode_text(data)
-    except TextDecodeError:
-        text = decode_text(data, keep_invalid=True)
-        with suppress(Malformed):
-            if (format_name or detect_format(text)) == "jepsen-log":
-                return text
-        raise
-
-
-def _read_recording(
-    path: str, skipped: SkipReasons, observer: CheckObserver
-) -> tuple[Iterator[HistoryEntry], _RecordedWorkload]:
-    """Return a recording's client history, and its workload and consistency models.
-
-    A recording has no text lines, so each entry's position serves as its line number.
-    """
-    from cluster.session.playback import Recording
-    from cluster.telemetry.events import LabOpened
-
-    with closing(Recording(path)) as recording:
-        if recording.history_gaps:
-            raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
-        if recording.damage_warning:
-            observer.warn(recording.damage_warning)
-        first = recording.event(0) if recording.count else None
-        run = (
-            _RecordedWorkload(first.workload, first.consistency)
-            if isinstance(first, LabOpened)
-            else _RecordedWorkload()
-        )
-        return iter(list(jsonl.entries_of_recording(recording.history(), skipped))), run

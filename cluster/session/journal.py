@@ -24,9 +24,9 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.session.recording_format import MAGIC as MAGIC
 from cluster.session.recording_format import with_checksum, wrap_in_history_frame
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_json import to_json_record
+from cluster.telemetry.history_line import HistoryLine
 
 JOURNAL_BYTES_MAX = 1024 * 1024 * 1024
 HISTORY_BYTES_MAX = 512 * 1024 * 1024

@@ -40,9 +40,6 @@ from cluster.telemetry.control import (
     EventBatch,
     Goodbye,
     Hello,
-    LabSpec,
-    NotOpened,
-    Opened,
     PauseEvents,
     ResumeNodes,
     SetBreakpoints,
@@ -52,6 +49,7 @@ from cluster.telemetry.control import (
     Welcome,
 )
 from cluster.telemetry.events import Event, LabClosed
+from cluster.telemetry.specs import LabSpec, NotOpened, Opened
 from cluster.telemetry.view import ClusterView
 
 _STARTUP_TIMEOUT_S = 15.0

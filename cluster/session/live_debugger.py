@@ -28,10 +28,11 @@ from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.session.live import LiveSession, LostSupervisor
-from cluster.telemetry.control import BreakpointReached, LabSpec, TraceBatch
+from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged
 from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 
 END_OF_TIME_US: Final = 1 << 62
 _READY_TIMEOUT_S: Final = 20.0

@@ -26,7 +26,8 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import HISTORY_US
-from cluster.telemetry.view import EMPTY, ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import EMPTY, ClusterView
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 _CHECKPOINTS_MAX = 256

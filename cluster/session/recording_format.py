@@ -25,8 +25,9 @@ from cluster.core.errors import UNDECODABLE, NewerFormat, ProtocolError, UsageEr
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
-from cluster.telemetry.control import ControlMessage, EventBatch, History, HistoryLine, TraceBatch
+from cluster.telemetry.control import ControlMessage, EventBatch, History, TraceBatch
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.legacy import upgrade_event
 
 VERSION: Final = 1

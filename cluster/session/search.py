@@ -14,7 +14,8 @@ from collections.abc import Callable
 from cluster.session.recording import Recording
 from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.fold import fold
-from cluster.telemetry.view import EMPTY, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import EMPTY
 
 POSITIONS_MAX = 2_000  # the limit on stored timestamps; more than the columns of the UI's timeline
 _EVENTS_PER_DEADLINE_CHECK = 200  # events to apply between two checks of the deadline

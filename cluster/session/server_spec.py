@@ -20,8 +20,8 @@ from cluster.processes.valkey import find_embedded_valkey
 from cluster.servers.config import check_workload
 from cluster.servers.loading import load_server_file, require_programs
 from cluster.servers.model import Server, ServerFile
-from cluster.telemetry.control import LabSpec, OwnSpec
 from cluster.telemetry.servers import count_ports, nodes_by_target_name
+from cluster.telemetry.specs import LabSpec, OwnSpec
 
 NO_WORKLOAD: Final = "none"
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND

@@ -12,7 +12,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
-from cluster.telemetry.control import LabSpec, NotOpened, Opened
+from cluster.telemetry.specs import LabSpec, NotOpened, Opened
 
 STARTUP_RESPONSE: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
 

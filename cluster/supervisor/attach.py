@@ -49,7 +49,8 @@ from cluster.telemetry.events import (
     PlanChanged,
     ShadowSuspicion,
 )
-from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted, without_backlog
+from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted
+from cluster.telemetry.traffic_view import without_backlog
 from cluster.telemetry.view import ClusterView
 
 ATTACHED_CLIENTS_MAX = 16

@@ -24,8 +24,9 @@ from cluster.check.linearizability import LiveChecker
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.control import NOT_SWAPPED, RESET, SLOT_PREFIX, AckedCountResult, History, HistoryLine
+from cluster.telemetry.control import AckedCountResult, History
 from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, OpsCounted
+from cluster.telemetry.history_line import NOT_SWAPPED, RESET, SLOT_PREFIX, HistoryLine
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 

@@ -22,7 +22,7 @@ from cluster.core.errors import UNDECODABLE, EnvironmentFailed, NewerFormat, Usa
 from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
 from cluster.supervisor.initial_voters import infer_initial_voters
 from cluster.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
 

@@ -27,7 +27,8 @@ from cluster.core.types import NODES_MAX, SECOND, NodeId
 from cluster.faults.leases import Lease, describe_ended
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.leader_requests import LeaderRequests
-from cluster.supervisor.script_commands import Expectations, repeat
+from cluster.supervisor.repetition import repeat
+from cluster.supervisor.script_commands import Expectations
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import ENDED_BY_CRASH, CommandDone, FaultBegan, FaultEnded, FreezeChanged, LabKept
 from cluster.telemetry.roster import build_roster

@@ -28,13 +28,14 @@ from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.members import LabLocation, Members
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.profiles import build_lab_opened
+from cluster.supervisor.opened_event import build_lab_opened
 from cluster.supervisor.time_control import TimeControl
 from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
-from cluster.telemetry.control import HistoryLine, LabSpec
 from cluster.telemetry.events import Event, LabKept, LabOpened, MembershipReported
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 
 
 class Lab:

@@ -24,8 +24,9 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
-from cluster.telemetry.control import LabSpec, MembersChanged, NodeSpec, WorkloadSpec
+from cluster.telemetry.control import MembersChanged
 from cluster.telemetry.events import NodeAdded
+from cluster.telemetry.specs import LabSpec, NodeSpec, WorkloadSpec
 
 
 class LabLocation(msgspec.Struct, frozen=True):

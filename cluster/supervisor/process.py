@@ -49,9 +49,10 @@ from cluster.supervisor.members import LabLocation
 from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened, OwnSpec
 from cluster.telemetry.events import RECORDER, CommandDone, Event, Heartbeat
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.servers import count_ports
+from cluster.telemetry.specs import LabSpec, NotOpened, Opened, OwnSpec
 
 if TYPE_CHECKING:
     from cluster.supervisor.own.executor import OwnExecutor

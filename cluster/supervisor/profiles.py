@@ -9,21 +9,17 @@ Invariants:
 
 from __future__ import annotations
 
-import time
-
 import msgspec
 
-from cluster import __version__
-from cluster.clock.monotonic import now_us
-from cluster.commands.settings import bugs_in, check_bug_names, with_bugs
+from cluster.commands.settings import check_bug_names, with_bugs
 from cluster.commands.tuning import Tuning, check_interval_fits_timeout, with_tuning
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, Micros, NodeId
-from cluster.telemetry.control import SEED_MAX, LabSpec
-from cluster.telemetry.events import LabOpened
+from cluster.supervisor.opened_event import build_lab_opened as build_lab_opened  # MOVED
 from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interval_us
+from cluster.telemetry.specs import SEED_MAX, LabSpec
 
 DEFAULT_NODES = 5
 OWN_CLIENTS_MAX = 1_000
@@ -131,42 +127,3 @@ def _slow_down_for_large_lab(policy: Policy, node_count: int) -> Policy:
 def state_interval_us(spec: LabSpec) -> Micros:
     """Return the interval at which each node reports its state. It depends on the number of nodes."""
     return report_interval_us(spec.nodes)
-
-
-def build_lab_opened(
-    *,
-    run: str,
-    seed: int,
-    nodes: tuple[NodeId, ...],
-    voters: tuple[NodeId, ...],
-    policy: Policy,
-    profile: str = "",
-    committed: int = 0,
-    committed_term: int = 0,
-) -> LabOpened:
-    """Build the first event of a lab.
-
-    `committed` and `committed_term` are the index and term of the newest entry that the previous lab on the same data
-    directory committed, or 0.
-    """
-    return LabOpened(
-        at_us=now_us(),
-        run=run,
-        seed=seed,
-        nodes=nodes,
-        voters=voters,
-        profile=profile,
-        quorum=len(voters) // 2 + 1,
-        threshold=policy.detect.threshold,
-        detector=policy.detect.decider,
-        heartbeat_us=policy.raft.heartbeat_us,
-        election_min_us=policy.raft.election_min_us,
-        gossip_interval_us=policy.gossip.interval_us,
-        fanout=policy.gossip.fanout,
-        started_wall_s=time.time(),
-        version=__version__,
-        injected_bugs=bugs_in(policy),
-        committed=committed,
-        committed_term=committed_term,
-        tuning=Tuning.from_policy(policy),
-    )

@@ -13,14 +13,13 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 
-from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.commands.model import Every, Expect
+from cluster.commands.model import Expect
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND, Micros
-from cluster.faults.leases import Lease, LeaseTable
+from cluster.faults.leases import Lease
 from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
@@ -30,22 +29,6 @@ from cluster.telemetry.script.results import repetition_client_name
 from cluster.telemetry.view import ClusterView
 
 _WRITES_POLL_US: Micros = 20 * MS
-
-
-async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
-    """Submit the command of an `every` at its interval, until its lease ends.
-
-    `submit` takes a client name, a request number and the command line.
-    """
-    assert isinstance(lease.command, Every), "nothing else repeats"
-    text = lease.command.command.canonical()
-    every_us = lease.command.every_us
-    due_us = clock.now(now_us())
-    while lease.id in leases:
-        if not leases.frozen:
-            submit(repetition_client_name(lease.id), 0, text)
-        due_us = max(due_us + every_us, clock.now(now_us()))  # repetitions missed during a stall are skipped
-        await clock.sleep(due_us - clock.now(now_us()))
 
 
 class Expectations:

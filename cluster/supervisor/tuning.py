@@ -15,14 +15,8 @@ import msgspec
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import with_setting
-from cluster.commands.tuning import (
-    TUNABLE_FIELDS,
-    Tuning,
-    TuningChange,
-    check_interval_fits_timeout,
-    settings_changed_by,
-    with_tuning,
-)
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, settings_changed_by, with_tuning
 from cluster.core.policy import Policy
 from cluster.core.types import Micros
 from cluster.supervisor.event_hub import EventHub

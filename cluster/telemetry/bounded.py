@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from cluster.telemetry.view import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
+from cluster.telemetry.log_lines import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
 
 Key = TypeVar("Key")
 Value = TypeVar("Value")

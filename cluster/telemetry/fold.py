@@ -28,10 +28,12 @@ from cluster.telemetry.durations import format_duration, humanize_durations
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
+from cluster.telemetry.log_lines import LogLine, display_end_reason
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
+from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.verdicts import classify_verdict
 from cluster.telemetry.view import (
     CHECKS_MAX,
@@ -44,13 +46,10 @@ from cluster.telemetry.view import (
     VOTES_MAX,
     ClusterView,
     FaultView,
-    LogLine,
     NodeView,
     PastFault,
     Rumour,
     TuningPeriod,
-    display_end_reason,
-    without_unknown_nodes,
 )
 from cluster.telemetry.violation_text import describe_check
 
@@ -193,7 +192,7 @@ def _on_node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
         return view
     before = known.state
     view = with_heartbeat_report(view, event)
-    event = without_unknown_nodes(view, event)
+    event = _without_unknown_nodes(view, event)
     changes: dict[str, Any] = {"state": event}
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
         changes["cpu_percent"] = 100.0 * (event.cpu_us - before.cpu_us) / (event.at_us - before.at_us)
@@ -201,6 +200,15 @@ def _on_node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
         replace(_replace_node(view, event.node, **changes), commit_progress=view.commit_progress.updated_from(event)),
         event.at_us,
     )
+
+
+def _without_unknown_nodes(view: ClusterView, state: e.NodeState) -> e.NodeState:
+    """Remove the state's references to nodes that are not in the view. Looking those up would fail."""
+    nodes = view.nodes
+    if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
+        return state
+    progress = tuple(peer for peer in state.progress if peer.node in nodes)
+    return replace(state, progress=progress, beliefs=tuple(belief for belief in state.beliefs if belief.node in nodes))
 
 
 # ---- Raft ---------------------------------------------------------------------------------------------------------
@@ -504,7 +512,7 @@ _PHASE_TEXTS = {
 
 
 def _on_traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
-    return replace(view, traffic=t.fold_traffic(view.traffic, event))
+    return replace(view, traffic=fold_traffic(view.traffic, event))
 
 
 def _on_phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from cluster.core.kv.ops import NO_SESSION, Cas, Get, Operation, Put, Reply
 from cluster.core.types import NodeId
-from cluster.telemetry.control import NOT_SWAPPED
+from cluster.telemetry.history_line import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
 # A client takes a new process number after each `info`, and a new range of numbers after each restart.

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.telemetry.control import RESET, HistoryLine
+from cluster.telemetry.history_line import RESET, HistoryLine
 
 _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 

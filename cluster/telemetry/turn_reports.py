@@ -24,8 +24,9 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.gossip_trace import GossipTraceReport, is_plausible
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.legacy import upgrade_report
-from cluster.telemetry.turns import FIELDS, RECORD, START, TraceReport, Value
+from cluster.telemetry.turns import FIELDS, TraceReport, Value
 
 
 class TurnReport(msgspec.Struct, frozen=True, gc=False):

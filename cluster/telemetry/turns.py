@@ -20,22 +20,38 @@ from typing import Final
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
+from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import (
-    AppendEntries,
-    AppendEntriesResponse,
-    InstallSnapshot,
-    InstallSnapshotResponse,
     RaftMessage,
-    RequestVote,
-    RequestVoteResponse,
-    TimeoutNow,
 )
-from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Tick, Truncated
+from cluster.core.raft.ready import RaftEvent, RoleChanged, Truncated
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
+from cluster.telemetry.input_kinds import APPEND as APPEND  # MOVED
+from cluster.telemetry.input_kinds import APPEND_RESPONSE as APPEND_RESPONSE  # MOVED
+from cluster.telemetry.input_kinds import DISK as DISK  # MOVED
+from cluster.telemetry.input_kinds import GOSSIP as GOSSIP  # MOVED
+from cluster.telemetry.input_kinds import HEARTBEAT as HEARTBEAT  # MOVED
+from cluster.telemetry.input_kinds import HEARTBEAT_RESPONSE as HEARTBEAT_RESPONSE  # MOVED
+from cluster.telemetry.input_kinds import MESSAGE_FIELDS as MESSAGE_FIELDS  # MOVED
+from cluster.telemetry.input_kinds import MESSAGE_KINDS as MESSAGE_KINDS  # MOVED
+from cluster.telemetry.input_kinds import ORDER as ORDER  # MOVED
+from cluster.telemetry.input_kinds import PRE_VOTE as PRE_VOTE  # MOVED
+from cluster.telemetry.input_kinds import PRE_VOTE_RESPONSE as PRE_VOTE_RESPONSE  # MOVED
+from cluster.telemetry.input_kinds import RECORD as RECORD  # MOVED
+from cluster.telemetry.input_kinds import REQUEST as REQUEST  # MOVED
+from cluster.telemetry.input_kinds import REQUEST_VOTE as REQUEST_VOTE  # MOVED
+from cluster.telemetry.input_kinds import SNAPSHOT as SNAPSHOT  # MOVED
+from cluster.telemetry.input_kinds import SNAPSHOT_RESPONSE as SNAPSHOT_RESPONSE  # MOVED
+from cluster.telemetry.input_kinds import START as START  # MOVED
+from cluster.telemetry.input_kinds import TIMEOUT_NOW as TIMEOUT_NOW  # MOVED
+from cluster.telemetry.input_kinds import TIMER as TIMER  # MOVED
+from cluster.telemetry.input_kinds import VOTE_RESPONSE as VOTE_RESPONSE  # MOVED
+from cluster.telemetry.input_kinds import WAKE as WAKE  # MOVED
+from cluster.telemetry.input_kinds import input_kind as input_kind  # MOVED
+from cluster.telemetry.input_kinds import message_kind as message_kind  # MOVED
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage
 
 Value = int | str | None
@@ -61,68 +77,6 @@ FIELDS: Final = (
 )
 # The field values before a node's first turn.
 INITIAL_FIELD_VALUES: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
-
-# Message names from the Raft paper and etcd. A heartbeat is an AppendEntries without entries.
-REQUEST_VOTE = "RequestVote"
-VOTE_RESPONSE = "VoteResponse"
-PRE_VOTE = "PreVote"
-PRE_VOTE_RESPONSE = "PreVoteResponse"
-APPEND = "AppendEntries"
-APPEND_RESPONSE = "AppendResponse"
-HEARTBEAT = "Heartbeat"
-HEARTBEAT_RESPONSE = "HeartbeatResponse"
-SNAPSHOT = "InstallSnapshot"
-SNAPSHOT_RESPONSE = "SnapshotResponse"
-TIMEOUT_NOW = "TimeoutNow"
-GOSSIP = "Gossip"
-MESSAGE_KINDS: Final = (
-    REQUEST_VOTE,
-    VOTE_RESPONSE,
-    PRE_VOTE,
-    PRE_VOTE_RESPONSE,
-    APPEND,
-    APPEND_RESPONSE,
-    HEARTBEAT,
-    HEARTBEAT_RESPONSE,
-    SNAPSHOT,
-    SNAPSHOT_RESPONSE,
-    TIMEOUT_NOW,
-    GOSSIP,
-)
-# The input kinds other than messages.
-START = "start"  # the process started
-TIMER = "timer"
-DISK = "disk"  # a disk write completed
-REQUEST = "request"  # a client request
-ORDER = "order"  # an operator command
-WAKE = "wake"  # the process resumed after a pause
-NODES = "nodes"  # new nodes joined the lab
-TUNE = "tune"  # the settings changed
-RECORD = "record"  # tracing began on a running node
-
-# Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
-_MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
-    RequestVote: (REQUEST_VOTE, PRE_VOTE),
-    RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
-    AppendEntries: (APPEND, HEARTBEAT),
-    AppendEntriesResponse: (APPEND_RESPONSE, HEARTBEAT_RESPONSE),
-    InstallSnapshot: (SNAPSHOT, SNAPSHOT),
-    InstallSnapshotResponse: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
-    TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
-}
-# The field names of all Raft messages.
-MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _MESSAGE_KINDS_BY_TYPE for name in kind.__struct_fields__}))
-_INPUT_KINDS_BY_TYPE: dict[type, str] = {
-    Tick: TIMER,
-    Persisted: DISK,
-    FromClient: REQUEST,
-    FromClients: REQUEST,
-    Order: ORDER,
-    Froze: WAKE,
-    Met: NODES,
-    Retune: TUNE,
-    FromGossip: GOSSIP,
-}
 
 
 # The structs below contain no reference cycles, so the garbage collector need not track them (`gc=False`).
@@ -268,17 +222,6 @@ class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
 
 
 Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
-
-
-def message_kind(message: RaftMessage | GossipMessage, *, is_heartbeat: bool) -> str:
-    """Return the message's entry in `MESSAGE_KINDS`. Set `is_heartbeat` for a heartbeat or the response to one."""
-    plain, special = _MESSAGE_KINDS_BY_TYPE.get(type(message), (GOSSIP, GOSSIP))
-    return special if getattr(message, "pre", is_heartbeat) else plain
-
-
-def input_kind(input: ReplicaInput) -> str:
-    """Return the kind of an input that is not a Raft message."""
-    return _INPUT_KINDS_BY_TYPE[type(input)]
 
 
 def _is_scalar_or_sized(value: object) -> bool:

@@ -19,15 +19,12 @@ from __future__ import annotations
 from functools import lru_cache
 
 import msgspec
-from msgspec.structs import replace
 
 from cluster.commands.dialect import LAB, OWN_LAB, Dialect, server_dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import (
-    ENDED_BY_CRASH,
-    ENDED_WITH_LAB,
     AckedCounted,
     CheckStatusChanged,
     FaultBegan,
@@ -40,19 +37,15 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
+from cluster.telemetry.log_lines import KEY_EVENT_KINDS as KEY_EVENT_KINDS  # MOVED
+from cluster.telemetry.log_lines import LOG_LINES_MAX as LOG_LINES_MAX  # MOVED
+from cluster.telemetry.log_lines import LogLine as LogLine  # MOVED
+from cluster.telemetry.log_lines import display_end_reason as display_end_reason  # MOVED
+from cluster.telemetry.log_lines import display_tag as display_tag  # MOVED
 from cluster.telemetry.servers import ServerInfo, nodes_by_target_name
-from cluster.telemetry.traffic import OWN, TrafficView
+from cluster.telemetry.traffic import OWN
+from cluster.telemetry.traffic_view import TrafficView
 
-LOG_LINES_MAX = 1_000
-# Short enough that the whole view fits in the single protocol frame that an attaching client receives.
-LINE_CHARS_MAX = 600
-# The kinds of log line that are kept longest when the log is full, because they explain later lines. For example, a
-# flood of suspicions must not evict the partition that caused it. They are evicted only if they fill the older half of
-# the log.
-KEY_EVENT_KINDS = frozenset(
-    # STANDS is a freeze, and LIGHT is a change of check status.
-    {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
-)
 SAMPLES_MAX = 240  # two minutes of samples
 SAMPLE_INTERVAL_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
@@ -152,49 +145,6 @@ class Rumour(msgspec.Struct, frozen=True):
     text: str
     began_us: Micros
     learned: tuple[RumourLearned, ...] = ()
-
-
-# The kinds of log lines that are shown under another tag. A tag has at most seven characters.
-_DISPLAY_TAGS = {
-    "STANDS": "FREEZE",
-    "LIGHT": "CHECK",
-    "RUMOUR": "RUMOR",
-    "REFUSED": "ERROR",
-    "GROUP": "MEMBERS",
-    "COUNT": "AUDIT",
-}
-
-
-_END_REASON_LABELS = {
-    ENDED_WITH_LAB: "lab stopped",
-    ENDED_BY_CRASH: "process killed",
-    "undone": "reverted",
-    "done": "completed",
-}
-
-
-def display_end_reason(reason: str) -> str:
-    """Return the text to show for the stored reason why a fault ended."""
-    return _END_REASON_LABELS.get(reason, reason)
-
-
-def display_tag(kind: str) -> str:
-    """Return the tag to show for a `LogLine.kind`."""
-    return _DISPLAY_TAGS.get(kind, kind)
-
-
-class LogLine(msgspec.Struct, frozen=True):
-    """One line of the event pane. `kind` is a code such as FAULT or VOTE; screens show `display_tag(kind)`."""
-
-    at_us: Micros
-    node: NodeId  # "" for the lab itself
-    kind: str
-    text: str
-    fault: int = 0  # the ID of the fault that the line is about, or 0
-    subject: NodeId = ""  # the node that a suspicion concerns
-    pid: int = 0  # the process that the line is about, or 0
-    public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
-    node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
@@ -389,12 +339,3 @@ EMPTY = ClusterView()
 @lru_cache(maxsize=1)
 def _build_server_dialect(servers: tuple[ServerInfo, ...]) -> Dialect:
     return server_dialect(nodes_by_target_name(servers))
-
-
-def without_unknown_nodes(view: ClusterView, state: NodeState) -> NodeState:
-    """Remove the state's references to nodes that are not in the view. Looking those up would fail."""
-    nodes = view.nodes
-    if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
-        return state
-    progress = tuple(peer for peer in state.progress if peer.node in nodes)
-    return replace(state, progress=progress, beliefs=tuple(belief for belief in state.beliefs if belief.node in nodes))

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange, find_field, parse_change
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS, find_field
+from cluster.commands.tuning import TuningChange, parse_change
 from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 

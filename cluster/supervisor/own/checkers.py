@@ -27,11 +27,13 @@ from cluster.maelstrom.control import Problem, Severity
 from cluster.supervisor.checkers import LiveCheckers, Publish
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
-from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
+from cluster.telemetry.control import History
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.script.results import repetition_client_name
+from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import RunChecked, TrafficCounted
-from cluster.telemetry.view import LINE_CHARS_MAX
 from cluster.telemetry.violations import ViolationDetail
 
 PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes

@@ -17,8 +17,9 @@ from cluster.check.workloads.report import explain_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Verdict
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.register_check import RegisterCheck
-from cluster.telemetry.control import HistoryLine, OwnSpec
 from cluster.telemetry.history_json import decode_json_value
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import OwnSpec
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000

@@ -16,7 +16,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
-from cluster.commands.verbs.own import Finish
+from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros
 from cluster.faults.plan import FaultPlan
 from cluster.maelstrom import control
@@ -33,9 +33,12 @@ from cluster.supervisor.own.router_link import RouterLink
 from cluster.supervisor.workload import Workload
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.control import History, HistoryLine, LabSpec, SetPlan, SetRate
+from cluster.telemetry.control import History, SetPlan, SetRate
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
+from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.view import ClusterView
 
 # The default duration of each fault of the nemesis, and of the period between two faults.
 NEMESIS_FAULTY_US: Micros = 8 * SECOND

@@ -17,7 +17,7 @@ import msgspec
 from cluster.core.types import NodeId
 from cluster.maelstrom.control import LaunchSpec, RouterSpec
 from cluster.supervisor.members import Members
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 ROUTER: Final = "router"
 

@@ -15,7 +15,7 @@ from cluster.check.operations import Operation, build_operations
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.check.witness import Witness, WitnessOperation, build_witness
 from cluster.supervisor.own.final_result import FinalResult
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
 _IDLE_KEYS_KEPT = 100  # the history of at most `2 * active_key_count + _IDLE_KEYS_KEPT` recent keys is kept

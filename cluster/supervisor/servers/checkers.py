@@ -21,8 +21,9 @@ from cluster.supervisor.own.checkers import ELECTION_SAFETY, NO_CRASHES, PROTOCO
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.servers.durability import DurabilityCheck
 from cluster.supervisor.servers.leader_overlaps import LeaderOverlaps, Overlap
-from cluster.telemetry.control import SLOT_PREFIX, HistoryLine, OwnSpec
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
+from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import TrafficCounted
 
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.core.types import SECOND, NodeId
 from cluster.maelstrom.workloads.durable_kv import SLOTS_MAX
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
 

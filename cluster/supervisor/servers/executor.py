@@ -10,7 +10,7 @@ from cluster.commands.command import BaseCommand
 from cluster.core.errors import UsageError
 from cluster.supervisor.executor import ResponseOrPending
 from cluster.supervisor.own.executor import OwnExecutor
-from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.history_line import SLOT_PREFIX
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING
 
 _NO_WORKLOAD = (

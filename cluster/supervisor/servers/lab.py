@@ -21,8 +21,9 @@ from cluster.supervisor.servers.checkers import ServerCheckers
 from cluster.supervisor.servers.members import ServerMembers
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.control import HistoryLine
-from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.view import ClusterView
 
 ADAPTER_RESTART_S: Final = 1.0
 

@@ -24,8 +24,8 @@ from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_process_n
 from cluster.servers.model import Allocation, Server
 from cluster.servers.placeholders import expand_servers
 from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.servers import ServerInfo, ServerPort
-from cluster.telemetry.view import LINE_CHARS_MAX
 
 
 class ServerMembers(OwnMembers):

@@ -9,7 +9,7 @@ from cluster.commands.dialect import incident_dialect
 from cluster.commands.line_reader import DURATION_MAX_US
 from cluster.commands.normalization import strip_zero_width
 from cluster.commands.settings import setting_sections
-from cluster.commands.tuning import TUNABLE_FIELDS
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS
 from cluster.commands.verbs.network import PARTITION_SHAPES
 from cluster.commands.verbs.scripting import CLUSTER_CONDITIONS, NODE_STATES
 from cluster.core.kv.ops import READ_MODES

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from cluster.commands import model, parse
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS
 from cluster.commands.tuning import (
-    TUNABLE_FIELDS,
     Tuning,
     check_interval_fits_timeout,
     parse_assignment,

@@ -15,8 +15,9 @@ from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.session.journal import MAGIC, HistoryFile, Journal, check_recording_path
 from cluster.session.playback import Recording
 from cluster.session.recording_format import with_checksum
-from cluster.telemetry.control import History, HistoryLine, TraceBatch
+from cluster.telemetry.control import History, TraceBatch
 from cluster.telemetry.events import Event, Heartbeat, PlanChanged
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
 
 BEATS: list[Event] = [opened(), *(Heartbeat(at, at) for at in range(1, 1_000))]

@@ -17,11 +17,12 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.session.journal import MAGIC
 from cluster.session.playback import Playback, Recording
-from cluster.telemetry.control import EventBatch, History, HistoryLine, SetRate
-from cluster.telemetry.events import Event, Heartbeat, NodeAdded, PlanChanged
+from cluster.telemetry.control import EventBatch, History, SetRate
+from cluster.telemetry.events import Event, Heartbeat, MembershipReported, NodeAdded, PlanChanged
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.membership_events import MembershipReported
-from cluster.telemetry.view import EMPTY, LogLine
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import fault, opened, process, role, state
 
 EVENTS: list[Event] = [

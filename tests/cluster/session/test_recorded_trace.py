@@ -8,7 +8,8 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.telemetry.control import TraceBatch
-from cluster.telemetry.turns import FIELDS, RECORD
+from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.turns import FIELDS
 from tests.cluster.telemetry.sample_events import opened
 
 

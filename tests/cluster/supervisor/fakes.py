@@ -24,8 +24,9 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
-from cluster.telemetry.control import BreakpointReached, LabSpec
+from cluster.telemetry.control import BreakpointReached
 from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleReported
+from cluster.telemetry.specs import LabSpec
 
 
 class FakeProcessOwner(ProcessOwner):

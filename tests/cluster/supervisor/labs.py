@@ -16,10 +16,10 @@ from typing import TypeVar
 import msgspec
 
 from cluster.session.live import LiveSession, LostSupervisor
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone, Event, FaultBegan
 from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 
 DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower

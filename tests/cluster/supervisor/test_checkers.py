@@ -10,8 +10,9 @@ import pytest
 
 from cluster.supervisor import checkers as checkers_module
 from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
-from cluster.telemetry.control import NOT_SWAPPED, AckedCountResult, History, HistoryLine
+from cluster.telemetry.control import AckedCountResult, History
 from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, TelemetryLost, VoteReported
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from tests.cluster.telemetry.sample_events import role
 
 LATER = 10_000_000  # well past the reordering delay

@@ -10,7 +10,7 @@ import pytest
 from cluster.core.errors import EnvironmentFailed, NewerFormat, UsageError
 from cluster.supervisor import data_dir
 from cluster.supervisor.profiles import nodes_of, voters_of
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 
 
 def asked(directory: Path, nodes: int = 0, voters: int = 0) -> LabSpec:

@@ -20,9 +20,9 @@ from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.session.live_debugger import LiveDebugger, open_live_debugger
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, Event, RoleReported
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, state_of
 from tests.marks import exhaustive_except

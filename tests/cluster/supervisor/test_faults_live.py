@@ -8,7 +8,6 @@ import signal
 import pytest
 
 from cluster.faults.leases import MEMORY_LOST
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import (
     AckedCounted,
     FaultEnded,
@@ -21,6 +20,7 @@ from cluster.telemetry.events import (
     SuspicionChanged,
 )
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, children_of, parent_of, standing, state_of
 

@@ -7,9 +7,9 @@ import pytest
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, RoleReported, SuspicionChanged
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import Labs
 from tui.widgets.drawing.node_glyphs import display_states
 

@@ -13,7 +13,7 @@ from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
 from cluster.supervisor.data_dir import apply_stored_membership
 from cluster.supervisor.initial_voters import infer_initial_voters
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tests.released.samples import unpacked
 
 NODES = ("n1", "n2", "n3", "n4", "n5")

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import AckedCounted
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener
 

@@ -10,8 +10,9 @@ from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_turn
 from cluster.clock.monotonic import now_us
-from cluster.telemetry.control import LabSpec, TraceBatch
+from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tests.cluster.causes.runs import election_wins
 from tests.cluster.supervisor.labs import Labs

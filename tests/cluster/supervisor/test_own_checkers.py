@@ -8,9 +8,11 @@ from cluster.clock.lab_clock import LabClock
 from cluster.maelstrom.control import Problem, Severity
 from cluster.supervisor.own.checkers import NEMESIS, SUCCESSES_MIN, OwnCheckers
 from cluster.supervisor.own.crash_logs import find_error
-from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
+from cluster.telemetry.control import History
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import TrafficCounted
 from cluster.telemetry.view import EMPTY
 

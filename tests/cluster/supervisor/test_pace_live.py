@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener, standing
 

@@ -20,7 +20,7 @@ from cluster.supervisor.profiles import (
     voters_of,
     with_quick_first_election,
 )
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 
 
 @pytest.mark.parametrize("profile", PROFILES)

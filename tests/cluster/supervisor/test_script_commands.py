@@ -9,8 +9,9 @@ import pytest
 
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.control import History, HistoryLine
+from cluster.telemetry.control import History
 from cluster.telemetry.events import CheckStatusChanged, CommandDone, FaultBegan, FaultEnded
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 

@@ -9,7 +9,8 @@ from cluster.maelstrom.control import Problem, Severity
 from cluster.servers.model import Server, ServerFile
 from cluster.supervisor.own.checkers import SUCCESSES_MIN
 from cluster.supervisor.servers.checkers import ServerCheckers
-from cluster.telemetry.control import History, HistoryLine
+from cluster.telemetry.control import History
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 from tests.cluster.supervisor.test_own_checkers import Run
 

@@ -16,8 +16,8 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import rundir
 from cluster.processes.owner import ZYGOTE_GONE
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import FaultEnded, LabClosed
+from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of, state_of
 
 pytestmark = pytest.mark.processes

@@ -11,8 +11,9 @@ from cluster.commands.tuning import Tuning
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.supervisor.nodes import NodeConnection
-from cluster.telemetry.control import NodeSpec, SetTuning
+from cluster.telemetry.control import SetTuning
 from cluster.telemetry.events import TuningChanged
+from cluster.telemetry.specs import NodeSpec
 from cluster.telemetry.view import UNDOABLE_TUNINGS_MAX
 from tests.cluster.supervisor.fakes import fake_lab
 

@@ -6,9 +6,9 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from cluster.session.playback import Playback
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import SuspicionChanged, TuningChanged
 from cluster.telemetry.heartbeat_reports import peer_samples
+from cluster.telemetry.specs import LabSpec
 
 pytestmark = pytest.mark.processes
 

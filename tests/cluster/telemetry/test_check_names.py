@@ -6,7 +6,8 @@ from cluster.check.invariants import MONITORS
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan
 from cluster.telemetry.fold import fold
-from cluster.telemetry.view import EMPTY, display_tag
+from cluster.telemetry.log_lines import display_tag
+from cluster.telemetry.view import EMPTY
 
 
 def test_invariants_have_distinct_display_names() -> None:

@@ -11,13 +11,13 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import HANDLERS, fold, fold_all
+from cluster.telemetry.log_lines import LOG_LINES_MAX
 from cluster.telemetry.view import (
     CHECKS_MAX,
     CLIENTS_MAX,
     EMPTY,
     FAULTS_MAX,
     LEADER_TERMS_MAX,
-    LOG_LINES_MAX,
     SAMPLES_MAX,
     ClusterView,
 )

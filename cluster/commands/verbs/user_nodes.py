@@ -1,0 +1,338 @@
+"""The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
+
+A lab of built-in nodes never imports this module, so its commands are not part of `model.Command`.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Self
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands.command import BaseCommand
+from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
+from cluster.commands.quantities import write_duration
+from cluster.commands.roster import Roster, resolve
+from cluster.commands.targets import Targets, format_targets
+from cluster.commands.verb import Verb
+from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import Micros
+
+ANY_TYPE = "*"
+
+_MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
+
+_COUNT = re.compile(r"[1-9][0-9]{0,5}\Z")
+
+_MESSAGE_ID_EXPECTED = "a message ID such as m1207"
+
+_RULE_KEYWORDS = ("from", "to", "times")
+
+
+class Finish(BaseCommand, frozen=True):
+    """Heals all faults, stops the workload, and runs the final reads and checks."""
+
+    def canonical(self) -> str:
+        return "finish"
+
+
+class MessageRule(BaseCommand, frozen=True):
+    """Matches messages by the body's type, the sender and the receiver. Empty `senders` or `receivers` match any node.
+
+    The rule ends after `times` matches, or never if that is 0.
+    """
+
+    type: str = ANY_TYPE
+    senders: Targets = ()
+    receivers: Targets = ()
+    times: int = 0
+
+    def target_expressions(self) -> tuple[Targets, ...]:
+        return (self.senders, self.receivers)
+
+    def resolved(self, roster: Roster) -> Self:
+        return replace(self, senders=resolve(self.senders, roster), receivers=resolve(self.receivers, roster))
+
+    @property
+    def pattern_text(self) -> str:
+        words = [self.type]
+        if self.senders:
+            words += ["from", format_targets(self.senders)]
+        if self.receivers:
+            words += ["to", format_targets(self.receivers)]
+        if self.times:
+            words += ["times", str(self.times)]
+        return " ".join(words)
+
+
+class Hold(MessageRule, frozen=True):
+    """Holds matching messages while the lab keeps running. Later messages on the same link queue behind them."""
+
+    def canonical(self) -> str:
+        return f"hold {self.pattern_text}"
+
+
+class Break(MessageRule, frozen=True):
+    """Freezes the lab before a matching message is delivered."""
+
+    def canonical(self) -> str:
+        return f"break on {self.pattern_text}"
+
+
+class ClearRules(BaseCommand, frozen=True):
+    """Removes all `hold` rules or all `break` rules. `kind` is "hold" or "break"."""
+
+    kind: str
+
+    def canonical(self) -> str:
+        return f"{self.kind} off"
+
+
+class MessageCommand(BaseCommand, frozen=True):
+    """A command for one undelivered message.
+
+    `message` is the message's ID. 0 selects the message at which a `Break` rule froze the lab. If there is no such
+    message, 0 selects the oldest message that a `Hold` rule is holding.
+    """
+
+    message: int = 0
+
+    def _format(self, verb: str, *arguments: str) -> str:
+        return " ".join([verb, *([f"m{self.message}"] if self.message else []), *arguments])
+
+
+class Deliver(MessageCommand, frozen=True):
+    everything: bool = False  # `deliver all`: deliver every held message
+
+    def canonical(self) -> str:
+        return "deliver all" if self.everything else self._format("deliver")
+
+
+class Drop(MessageCommand, frozen=True):
+    def canonical(self) -> str:
+        return self._format("drop")
+
+
+class Duplicate(MessageCommand, frozen=True):
+    def canonical(self) -> str:
+        return self._format("dup")
+
+
+class Delay(MessageCommand, frozen=True):
+    delay_us: Micros = 0
+
+    def canonical(self) -> str:
+        return self._format("delay", write_duration(self.delay_us))
+
+
+class Edit(MessageCommand, frozen=True):
+    """Sets the body's `field` to `value`, which is JSON text."""
+
+    field: str = ""
+    value: str = ""
+
+    def canonical(self) -> str:
+        return self._format("edit", f"{self.field}={self.value}")
+
+
+class Send(BaseCommand, frozen=True):
+    """Sends `body`, the text of a JSON object, to a node."""
+
+    target: Targets
+    body: str
+
+    def canonical(self) -> str:
+        return f"send {format_targets(self.target)} {self.body}"
+
+    def target_expressions(self) -> tuple[Targets, ...]:
+        return (self.target,)
+
+    def resolved(self, roster: Roster) -> Self:
+        return replace(self, target=resolve(self.target, roster))
+
+
+class Step(BaseCommand, frozen=True):
+    """Delivers the next message in a frozen lab. Only the receiving node runs, until it has processed the message."""
+
+    def canonical(self) -> str:
+        return "step"
+
+
+Interception = Hold | Break | ClearRules | Deliver | Drop | Duplicate | Delay | Edit | Send
+
+
+def is_message_id(word: Word) -> bool:
+    return _MESSAGE_ID.match(word.text) is not None
+
+
+def _take_message_id(line: Line) -> int:
+    """Consume a message ID if one follows. Return 0 otherwise."""
+    return int(line.words.pop(0).text[1:]) if line.words and is_message_id(line.words[0]) else 0
+
+
+def _take_message_id_at_end(line: Line) -> int:
+    number = _take_message_id(line)
+    if line.words and not number:
+        raise invalid_word(line.words[0], _MESSAGE_ID_EXPECTED)
+    line.expect_end()
+    return number
+
+
+def _parse_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
+    if not line.words:
+        raise incomplete_command(line.text, f"a message type, '{ANY_TYPE}' or 'off'")
+    if line.words[0].key == "off":
+        line.words.pop(0)
+        return line.end_with(ClearRules(line.verb.text))
+    if line.words[0].key not in _RULE_KEYWORDS:
+        rule = replace(rule, type=line.words.pop(0).text)
+    while line.words:
+        word = line.words.pop(0)
+        if word.key == "from":
+            rule = replace(rule, senders=parse_target_list(line, line.take(line.dialect.target_noun)))
+        elif word.key == "to":
+            rule = replace(rule, receivers=parse_target_list(line, line.take(line.dialect.target_noun)))
+        elif word.key == "times":
+            rule = replace(rule, times=_parse_count(line.take("a number of messages")))
+        else:
+            raise invalid_word(word, "'from', 'to' or 'times'", _RULE_KEYWORDS)
+    return rule
+
+
+def _parse_count(word: Word) -> int:
+    if not _COUNT.match(word.text):
+        raise invalid_word(word, "a number of messages from 1 to 999999")
+    return int(word.text)
+
+
+def _parse_break(line: Line) -> Hold | Break | ClearRules:
+    if line.words and line.words[0].key == "on":
+        line.words.pop(0)
+    return _parse_rule(line, Break())
+
+
+def _parse_deliver(line: Line) -> Deliver:
+    if line.words and line.words[0].key == "all":
+        line.words.pop(0)
+        return line.end_with(Deliver(everything=True))
+    return Deliver(_take_message_id_at_end(line))
+
+
+def _parse_delay(line: Line) -> Delay:
+    number = _take_message_id(line)
+    expected = "a delay such as 500ms"
+    return line.end_with(Delay(number, parse_duration_word(line.take(expected), expected)))
+
+
+def _parse_edit(line: Line) -> Edit:
+    number = _take_message_id(line)
+    if not line.words:
+        raise incomplete_command(line.text, "FIELD=JSON, such as term=7")
+    field, equals, value = line.remainder().partition("=")
+    if not equals or len(field.split()) != 1:
+        raise invalid_word(line.words[0], "FIELD=JSON, such as term=7")
+    _decode_json(value, line.words[0].column + len(field) + 1)
+    return Edit(number, field.strip(), value.strip())
+
+
+def _parse_send(line: Line) -> Send:
+    target = parse_target_list(line, line.take(line.dialect.target_noun))
+    expected = 'a JSON object such as {"type": "read"}'
+    if not line.words:
+        raise incomplete_command(line.text, expected)
+    if not isinstance(_decode_json(line.remainder(), line.words[0].column), dict):
+        raise invalid_word(line.words[0], expected)
+    return Send(target, line.remainder())
+
+
+def _decode_json(text: str, column: int) -> object:
+    try:
+        return msgspec.json.decode(text)
+    except UNDECODABLE as error:
+        raise ParseError(column, f"invalid JSON {text.strip()[:60]!r}: strings need double quotes") from error
+
+
+def _declare_verb(verb: str, usage: str, help: str, example: str, **options: object) -> Verb:
+    declared = Verb(verb=verb, usage=usage, help=help, example=example, group="messages", danger="none")
+    return replace(declared, **options)
+
+
+# The verbs that this module adds. Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
+OWN_VERBS = (
+    _declare_verb(
+        "hold",
+        "hold TYPE|* [from T] [to T] [times N] · hold off",
+        "Hold matching messages. The lab keeps running.",
+        "hold request_vote from n1 times 2",
+        read=lambda line: _parse_rule(line, Hold()),
+        words=("from", "to", "times", "off", "T"),
+    ),
+    _declare_verb(
+        "break",
+        "break on TYPE|* [from T] [to T] [times N] · break off",
+        "Freeze the lab before a matching message is delivered.",
+        "break on append_entries to n2",
+        read=_parse_break,
+        words=("on", "from", "to", "times", "off", "T"),
+    ),
+    _declare_verb(
+        "deliver",
+        "deliver [ID|all]",
+        "Deliver a held or delayed message now.",
+        "deliver m1207",
+        read=_parse_deliver,
+        words=("all",),
+    ),
+    _declare_verb(
+        "drop",
+        "drop [ID]",
+        "Drop a held or delayed message.",
+        "drop m1207",
+        read=lambda line: Drop(_take_message_id_at_end(line)),
+    ),
+    _declare_verb(
+        "delay",
+        "delay [ID] DURATION",
+        "Deliver a held or delayed message after DURATION.",
+        "delay m1207 500ms",
+        read=_parse_delay,
+        aliases=("late",),
+    ),
+    _declare_verb(
+        "edit",
+        "edit [ID] FIELD=JSON",
+        "Edit a field in the body of a held message.",
+        "edit m1207 term=7",
+        read=_parse_edit,
+    ),
+    _declare_verb(
+        "send", "send T JSON", "Send a message body to a node.", 'send n1 {"type": "read"}', read=_parse_send
+    ),
+    _declare_verb(
+        "step",
+        "step",
+        "While frozen, deliver the next message and resume only its receiver.",
+        "step",
+        read=lambda line: line.end_with(Step()),
+    ),
+    _declare_verb(
+        "finish",
+        "finish",
+        "Heal all faults, stop the workload and run the final checks.",
+        "finish",
+        read=lambda line: line.end_with(Finish()),
+        group="lab",
+    ),
+)
+
+# `dup` is also a link fault. The parser selects this form if the only argument is a message ID, or if there is none.
+DUPLICATE = _declare_verb(
+    "dup",
+    "dup [ID]",
+    "Deliver a copy of a recent or held message.",
+    "dup m1207",
+    read=lambda line: Duplicate(_take_message_id_at_end(line)),
+)

@@ -1,0 +1,117 @@
+"""Opens a client history for checking. The source is a text file, standard input, a string or a lab's recording."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from cluster.check.formats import detect_format, entries, jsonl
+from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.line_limits import LineLimits
+from cluster.core.errors import UsageError
+from cluster.session.recording_format import MARK
+from cluster.text.input_files import read_input, starts_with
+from cluster.text.input_limits import HISTORY_BYTES_MAX
+from cluster.text.plaintext import TextDecodeError, decode_text
+
+TEXT_SOURCE_NAME = "history"  # in messages, the name of a history that is not in a file
+_JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
+# Files in a Jepsen store directory, in order of preference.
+_JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
+
+
+class RecordedWorkload(NamedTuple):
+    """The workload and consistency models that a recording names. Both are empty for the built-in nodes."""
+
+    workload: str = ""
+    consistency: tuple[str, ...] = ()
+
+
+class OpenHistory(NamedTuple):
+    """An opened history.
+
+    `path` is "" if the history is not read from a file. `skipped` collects the reasons why input was skipped, and grows
+    as `entries` is consumed. `recording` is None unless the history comes from a recording.
+    """
+
+    path: str
+    entries: Iterator[HistoryEntry]
+    skipped: SkipReasons
+    recording: RecordedWorkload | None
+    parser: Iterator[HistoryEntry]  # the source of `entries`
+
+    def close(self) -> None:
+        """Free the text of a partly read history."""
+        if isinstance(self.parser, Generator):
+            self.parser.close()
+
+    @property
+    def source(self) -> str:
+        return source_name(self.path) or TEXT_SOURCE_NAME
+
+
+def source_name(path: str) -> str:
+    return "standard input" if path == "-" else path
+
+
+def read_entries(
+    history: str, format_name: str, skipped: SkipReasons, warn: Callable[[str], None]
+) -> tuple[Iterator[HistoryEntry], RecordedWorkload | None]:
+    """Return a history's entries, and its workload and consistency models if it is a recording (else None).
+
+    The input text is freed after the last entry has been read.
+    """
+    if Path(history).is_dir():
+        inside = next(
+            (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
+        )
+        raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
+    if history != "-" and starts_with(history, MARK):
+        return _read_recording(history, skipped, warn)
+    data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
+    if data.startswith(MARK):
+        if history == "-" or not Path(history).is_file():
+            raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
+        raise UsageError(f"{history} is a compressed recording: decompress it first")
+    if data.startswith(_JEPSEN_MAGIC):
+        raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
+    return entries(_decode(data, format_name), format_name, skipped), None
+
+
+def _decode(data: bytes, format_name: str) -> str:
+    """Decode a history. Tolerate invalid bytes in a Jepsen log, which also contains other programs' output.
+
+    The log parser still rejects invalid bytes inside an operation.
+    """
+    try:
+        return decode_text(data)
+    except TextDecodeError:
+        text = decode_text(data, keep_invalid=True)
+        with suppress(Malformed):
+            if (format_name or detect_format(text)) == "jepsen-log":
+                return text
+        raise
+
+
+def _read_recording(
+    path: str, skipped: SkipReasons, warn: Callable[[str], None]
+) -> tuple[Iterator[HistoryEntry], RecordedWorkload]:
+    """Return a recording's client history, and its workload and consistency models.
+
+    A recording has no text lines, so each entry's position serves as its line number.
+    """
+    from cluster.session.playback import Recording
+    from cluster.telemetry.events import LabOpened
+
+    with closing(Recording(path)) as recording:
+        if recording.history_gaps:
+            raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
+        if recording.damage_warning:
+            warn(recording.damage_warning)
+        first = recording.event(0) if recording.count else None
+        run = (
+            RecordedWorkload(first.workload, first.consistency) if isinstance(first, LabOpened) else RecordedWorkload()
+        )
+        return iter(list(jsonl.entries_of_recording(recording.history(), skipped))), run

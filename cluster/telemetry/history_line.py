@@ -1,0 +1,41 @@
+"""One line of a client history: the invocation or the completion of an operation, in Jepsen's terms."""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.types import Micros
+
+# The `error` of a compare-and-set that found another value. Its history line has the kind `fail`.
+NOT_SWAPPED = "not swapped"
+
+# The prefix of single-writer keys, which are checked for lost writes instead of linearizability.
+SLOT_PREFIX = "slot/"
+
+# The `f` of the history line that records an operator's `reset` of the cluster.
+RESET = "reset"
+
+
+class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """One record of a Jepsen-style history.
+
+    Attributes:
+        process: The number of the logical client. A workload client takes a new number after each "info" record.
+        kind: "invoke" (started), "ok" (succeeded), "fail" (had no effect) or "info" (outcome unknown).
+        f: "read", "write" or "cas".
+        value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
+        node: The node that responded, or else the one that received the request.
+        is_json: Whether `value` holds a single JSON text, as it does in every workload except the register workload.
+        is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
+    """
+
+    process: int
+    kind: str
+    f: str
+    key: str
+    value: tuple[str | None, ...]
+    at_us: Micros
+    node: str
+    error: str = ""
+    is_json: bool = False
+    is_final: bool = False

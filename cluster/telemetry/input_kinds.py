@@ -1,0 +1,117 @@
+"""The names under which the debugger shows a node's inputs: messages such as "RequestVote", timers and so on."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from cluster.core.effects import FromClient, FromClients, FromGossip, Met, Order, ReplicaInput, Retune
+from cluster.core.gossip.messages import GossipMessage
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
+from cluster.core.raft.ready import Froze, Persisted, Tick
+
+# Message names from the Raft paper and etcd. A heartbeat is an AppendEntries without entries.
+REQUEST_VOTE = "RequestVote"
+
+VOTE_RESPONSE = "VoteResponse"
+
+PRE_VOTE = "PreVote"
+
+PRE_VOTE_RESPONSE = "PreVoteResponse"
+
+APPEND = "AppendEntries"
+
+APPEND_RESPONSE = "AppendResponse"
+
+HEARTBEAT = "Heartbeat"
+
+HEARTBEAT_RESPONSE = "HeartbeatResponse"
+
+SNAPSHOT = "InstallSnapshot"
+
+SNAPSHOT_RESPONSE = "SnapshotResponse"
+
+TIMEOUT_NOW = "TimeoutNow"
+
+GOSSIP = "Gossip"
+
+MESSAGE_KINDS: Final = (
+    REQUEST_VOTE,
+    VOTE_RESPONSE,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    APPEND,
+    APPEND_RESPONSE,
+    HEARTBEAT,
+    HEARTBEAT_RESPONSE,
+    SNAPSHOT,
+    SNAPSHOT_RESPONSE,
+    TIMEOUT_NOW,
+    GOSSIP,
+)
+
+# The input kinds other than messages.
+START = "start"  # the process started
+
+TIMER = "timer"
+
+DISK = "disk"  # a disk write completed
+
+REQUEST = "request"  # a client request
+
+ORDER = "order"  # an operator command
+
+WAKE = "wake"  # the process resumed after a pause
+
+NODES = "nodes"  # new nodes joined the lab
+
+TUNE = "tune"  # the settings changed
+
+RECORD = "record"  # tracing began on a running node
+
+# Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
+_MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
+    RequestVote: (REQUEST_VOTE, PRE_VOTE),
+    RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
+    AppendEntries: (APPEND, HEARTBEAT),
+    AppendEntriesResponse: (APPEND_RESPONSE, HEARTBEAT_RESPONSE),
+    InstallSnapshot: (SNAPSHOT, SNAPSHOT),
+    InstallSnapshotResponse: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
+    TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
+}
+
+# The field names of all Raft messages.
+MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _MESSAGE_KINDS_BY_TYPE for name in kind.__struct_fields__}))
+
+_INPUT_KINDS_BY_TYPE: dict[type, str] = {
+    Tick: TIMER,
+    Persisted: DISK,
+    FromClient: REQUEST,
+    FromClients: REQUEST,
+    Order: ORDER,
+    Froze: WAKE,
+    Met: NODES,
+    Retune: TUNE,
+    FromGossip: GOSSIP,
+}
+
+
+def message_kind(message: RaftMessage | GossipMessage, *, is_heartbeat: bool) -> str:
+    """Return the message's entry in `MESSAGE_KINDS`. Set `is_heartbeat` for a heartbeat or the response to one."""
+    plain, special = _MESSAGE_KINDS_BY_TYPE.get(type(message), (GOSSIP, GOSSIP))
+    return special if getattr(message, "pre", is_heartbeat) else plain
+
+
+def input_kind(input: ReplicaInput) -> str:
+    """Return the kind of an input that is not a Raft message."""
+    return _INPUT_KINDS_BY_TYPE[type(input)]

@@ -1,0 +1,67 @@
+"""The lines of a lab's event log, which the dashboard shows in its event pane."""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import (
+    ENDED_BY_CRASH,
+    ENDED_WITH_LAB,
+)
+
+LOG_LINES_MAX = 1_000
+
+# Short enough that the whole view fits in the single protocol frame that an attaching client receives.
+LINE_CHARS_MAX = 600
+
+# The kinds of log line that are kept longest when the log is full, because they explain later lines. For example, a
+# flood of suspicions must not evict the partition that caused it. They are evicted only if they fill the older half of
+# the log.
+KEY_EVENT_KINDS = frozenset(
+    # STANDS is a freeze, and LIGHT is a change of check status.
+    {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
+)
+
+
+class LogLine(msgspec.Struct, frozen=True):
+    """One line of the event pane. `kind` is a code such as FAULT or VOTE; screens show `display_tag(kind)`."""
+
+    at_us: Micros
+    node: NodeId  # "" for the lab itself
+    kind: str
+    text: str
+    fault: int = 0  # the ID of the fault that the line is about, or 0
+    subject: NodeId = ""  # the node that a suspicion concerns
+    pid: int = 0  # the process that the line is about, or 0
+    public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
+    node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
+
+
+# The kinds of log lines that are shown under another tag. A tag has at most seven characters.
+_DISPLAY_TAGS = {
+    "STANDS": "FREEZE",
+    "LIGHT": "CHECK",
+    "RUMOUR": "RUMOR",
+    "REFUSED": "ERROR",
+    "GROUP": "MEMBERS",
+    "COUNT": "AUDIT",
+}
+
+
+def display_tag(kind: str) -> str:
+    """Return the tag to show for a `LogLine.kind`."""
+    return _DISPLAY_TAGS.get(kind, kind)
+
+
+_END_REASON_LABELS = {
+    ENDED_WITH_LAB: "lab stopped",
+    ENDED_BY_CRASH: "process killed",
+    "undone": "reverted",
+    "done": "completed",
+}
+
+
+def display_end_reason(reason: str) -> str:
+    """Return the text to show for the stored reason why a fault ended."""
+    return _END_REASON_LABELS.get(reason, reason)

@@ -1,0 +1,285 @@
+"""The events that a node reports about itself and its peers. Each is that node's local view, which may be wrong.
+
+`cluster.telemetry.events` has the rules that apply to all events.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.gossip.status import GossipStatus
+from cluster.core.raft.membership import Membership
+from cluster.core.raft.reasons import RoleReason, VoteReason
+from cluster.core.types import Micros, NodeId
+
+
+class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
+    """A node process has started and is serving. The fields after `pid` were recovered from its disk.
+
+    Attributes:
+        epoch: Incremented for each process started for this node.
+        term: The node's Raft term.
+        recovered, last_term: The index and term of the last log entry.
+        committed, committed_term: The index and term of the newest entry known to be committed, or 0.
+        group: The cluster membership in effect at the entry `committed`.
+    """
+
+    node: NodeId
+    at_us: Micros
+    epoch: int
+    pid: int
+    term: int
+    recovered: int
+    last_term: int = 0
+    committed: int = 0
+    committed_term: int = 0
+    group: Membership | None = None
+
+
+class PeerProgress(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A leader's replication progress for one follower. `state` is "probe", "replicate" or "snapshot"."""
+
+    node: NodeId
+    next_index: int
+    match_index: int
+    state: str
+    ack_age_us: Micros  # since the follower's last response
+
+
+class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """One node's failure detector and gossip state for a peer.
+
+    Attributes:
+        phi_tenths: The suspicion level φ in tenths, capped at 999; -1 without samples.
+        generation: Identifies the peer's process in gossip. It increases when the peer restarts.
+        heartbeat: The newest known value of the peer's heartbeat counter.
+        version: The newest known version of the peer's gossip keys.
+        countdown_us: The time until the peer is suspected if no heartbeat arrives; 0 if it is already
+            suspected, and -1 if unknown.
+    """
+
+    node: NodeId
+    phi_tenths: int
+    alive: bool
+    generation: int
+    heartbeat: int
+    version: int
+    countdown_us: Micros
+
+
+class TermRun(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """Consecutive log entries with the same term. They extend from `first_index` to the next `TermRun`."""
+
+    first_index: int
+    term: int
+
+
+class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
+    """A node's periodic status, up to ten per second. `role` is a `Role` value. Counters restart with the process."""
+
+    node: NodeId
+    at_us: Micros
+    epoch: int  # incremented for each process started for this node
+    role: str
+    term: int
+    vote: NodeId | None
+    leader: NodeId | None
+    commit: int
+    applied: int
+    last_index: int
+    log: tuple[TermRun, ...]  # the end of the log, as runs of entries with the same term, oldest first
+    progress: tuple[PeerProgress, ...]  # empty unless leader
+    quorum_age_us: Micros  # the time since a quorum last responded; -1 unless the node is a leader
+    election_in_us: Micros  # the time until the election timer fires; -1 unless the node is a follower
+    reads_waiting: int
+    proposals_waiting: int
+    disk_busy_us: Micros  # age of the oldest write not yet durable; 0 when idle
+    fsync_us: Micros  # the median of recent fsync durations
+    beliefs: tuple[Belief, ...]  # one per peer
+    gossip_rounds: int
+    membership_digest: int  # a checksum of the set of nodes that this node considers alive
+    sent: int
+    received: int
+    dropped: tuple[tuple[NodeId, int], ...]  # (peer, messages that injected faults have dropped)
+    rtt: tuple[tuple[NodeId, int], ...]  # (connected peer, smoothed round-trip time in microseconds)
+    cpu_us: Micros  # CPU time used by this process so far
+    telemetry_lost: int
+    skew_us: Micros
+    heartbeats: bytes = b""  # heartbeat arrivals since the previous state, from `heartbeat_reports.encode_report`
+    gossip: GossipStatus | None = None  # for the gossip monitors; None in older recordings
+    gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
+
+
+class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):
+    """A node's new role, term or leader. `reason` describes `cause` for display."""
+
+    node: NodeId
+    at_us: Micros
+    role: str
+    term: int
+    leader: NodeId | None
+    reason: str = msgspec.field(name="why")
+    cause: RoleReason | None = None
+
+
+class VoteReported(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
+    """The response of `node` to a vote request, or to a pre-vote if `pre`. `reason` describes `cause` for display."""
+
+    node: NodeId
+    at_us: Micros
+    candidate: NodeId
+    term: int
+    pre: bool
+    granted: bool
+    reason: str
+    cause: VoteReason | None = None
+
+
+class MembershipReported(msgspec.Struct, frozen=True, array_like=True, tag="group"):
+    """A leader's report of the cluster membership at log entry `index`, and whether that entry is committed."""
+
+    node: NodeId
+    at_us: Micros
+    index: int
+    term: int
+    membership: Membership
+    committed: bool
+
+
+class SnapshotSaved(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
+    """A node took a snapshot at `index` (`leader` is ""), or installed one that it received from `leader`.
+
+    The node's log now starts at `first_index`.
+    """
+
+    node: NodeId
+    at_us: Micros
+    index: int
+    term: int
+    size_bytes: int
+    first_index: int
+    leader: NodeId
+
+
+class LogTruncated(msgspec.Struct, frozen=True, array_like=True, tag="trunc"):
+    """`node` discarded conflicting entries from the end of its log."""
+
+    node: NodeId
+    at_us: Micros
+    from_index: int
+    to_index: int
+    term: int
+
+
+class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
+    """A leader stepped down because its disk stalled. `since_us` is the duration of the stall, not a timestamp."""
+
+    node: NodeId
+    at_us: Micros
+    since_us: Micros
+
+
+class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
+    """Safety evidence: a chained digest of the entries that the node applied up to `index`."""
+
+    node: NodeId
+    at_us: Micros
+    index: int
+    term: int
+    digest: int
+
+
+class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
+    """Safety evidence: a leader advanced its commit index."""
+
+    node: NodeId
+    at_us: Micros
+    index: int
+    term: int
+
+
+class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
+    """The failure detector of `node` started suspecting the peer `subject` (if `convicted`), or stopped doing so."""
+
+    node: NodeId
+    at_us: Micros
+    subject: NodeId
+    convicted: bool
+    phi_tenths: int
+    detector: str
+    silence_us: Micros
+
+
+class ShadowSuspicion(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
+    """A shadow failure detector, which runs only for comparison, would have suspected `subject`."""
+
+    node: NodeId
+    at_us: Micros
+    subject: NodeId
+    detector: str
+    silence_us: Micros
+
+
+class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
+    """`node` received a rumour from the peer `sender`. A rumour is a test value that the node `origin` gossips."""
+
+    node: NodeId
+    at_us: Micros
+    key: str
+    origin: NodeId
+    version: int
+    sender: NodeId = msgspec.field(name="teller")
+    text: str
+
+
+class ClockGap(msgspec.Struct, frozen=True, array_like=True, tag="gap"):
+    """The node detected from a jump in its clock that it had been paused."""
+
+    node: NodeId
+    at_us: Micros
+    gap_us: Micros
+
+
+class FaultPlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
+    """The node has applied `version` of the fault plan, which lists the active link, clock and disk faults."""
+
+    node: NodeId
+    at_us: Micros
+    version: int
+
+
+class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
+    """Safety events were dropped, so the checks that depend on them must report unknown."""
+
+    node: NodeId
+    at_us: Micros
+    count: int
+
+
+class NodeWarning(msgspec.Struct, frozen=True, array_like=True, tag="complaint"):
+    """A warning from a node, such as invalid input on a port, failed authentication or a disk error."""
+
+    node: NodeId
+    at_us: Micros
+    message: str = msgspec.field(name="what")
+
+
+NodeEvent = (
+    NodeState
+    | NodeReady
+    | RoleReported
+    | VoteReported
+    | SuspicionChanged
+    | ShadowSuspicion
+    | RumourLearned
+    | LogTruncated
+    | SnapshotSaved
+    | MembershipReported
+    | DigestReported
+    | LeaderCommit
+    | ClockGap
+    | DiskStalled
+    | FaultPlanApplied
+    | TelemetryLost
+    | NodeWarning
+)

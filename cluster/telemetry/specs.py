@@ -1,0 +1,127 @@
+"""The startup configuration of a lab and of its processes, and the supervisor's report on whether the lab started.
+
+The UI process passes a `LabSpec` to the supervisor, which responds with `StartupSucceeded` or `StartupFailed`. The
+supervisor passes a `NodeSpec` to each node, and a `WorkloadSpec` to each workload client (load generator).
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.policy import ClientPolicy, Policy
+from cluster.core.types import Micros, NodeId
+from cluster.faults.plan import FaultPlan
+from cluster.servers.model import ServerFile
+
+
+class NodeSpec(msgspec.Struct, frozen=True):
+    """The configuration of a node process. `secret` authenticates the peers and clients of this run."""
+
+    node: NodeId
+    epoch: int  # the start number: incremented for each process started for this node
+    members: dict[NodeId, int]  # every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip)
+    voters: tuple[NodeId, ...]
+    policy: Policy
+    secret: bytes
+    data_dir: str  # this node's own directory
+    control_path: str  # the supervisor's Unix socket
+    seed: int
+    state_interval_us: Micros
+    plan: FaultPlan = FaultPlan()  # faults already in force when the process starts
+    niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
+    clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
+    turns: bool = False  # record the debugger's trace (see `turns`) from startup
+    reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
+
+
+class WorkloadSpec(msgspec.Struct, frozen=True):
+    """The configuration of a workload client. `rate` is its operations per second; at 0 it waits for `SetRate`."""
+
+    client: str  # "c1"…
+    members: dict[NodeId, int]
+    voters: tuple[NodeId, ...]
+    secret: bytes
+    control_path: str
+    seed: int
+    rate: float
+    timeout_us: Micros = 1_000_000
+    # Incremented when the `reset` command restarts the client, so that the client reuses no written value and no
+    # `HistoryLine.process` number.
+    incarnation: int = 0
+    clients: int = 4  # the number of clients that share the load
+    policy: ClientPolicy = ClientPolicy()
+    clock_path: str = ""  # as in `NodeSpec`
+
+
+# The largest `LabSpec.seed`. Node seeds are derived from it by multiplication, and must fit in 64 bits.
+SEED_MAX = 2**32 - 1
+
+
+class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of a lab of user-supplied nodes. `docs/own.md` describes the matching options."""
+
+    command: tuple[bytes, ...]  # the program and its arguments, in the file system's encoding
+    workload: str = "lin-kv"
+    python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
+    log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
+    for_us: Micros = 0  # the run's length in lab time; 0: run until the `finish` command
+    latency_us: Micros = 0
+    latency_distribution: str = "constant"
+    topology: str = "grid"
+    availability: float = 0.0  # the required ratio of successful operations
+    consistency: tuple[str, ...] = ()
+    key_count: int = 0  # 0: the workload's default
+    max_txn_length: int = 4
+    max_writes_per_key: int = 0  # 0: the workload's default
+    leader_type: str = ""  # the message type that only a leader sends; "": any spelling of append_entries
+    leader_field: str = "term"  # the field of that message that holds the leader's term
+    nemesis: tuple[str, ...] = ()  # the kinds of fault to inject at random
+    nemesis_interval_us: Micros = 0  # 0: each fault lasts 8 s, followed by 3 s without faults
+    init_timeout_us: Micros = 10_000_000
+    # Run servers instead of `command`. `init_timeout_us` then limits the wait for each one's readiness probe, and a
+    # `workload` of "" means that there are no workload clients.
+    servers: ServerFile | None = None
+    allows_external: bool = False  # servers may listen on addresses other than loopback
+
+
+class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of a lab. Zero and empty values select a default."""
+
+    nodes: int = 5  # 0: the number of nodes in an existing data directory, or 5 for a new one
+    voters: int = 0  # 0: min(nodes, 5)
+    members: tuple[NodeId, ...] = ()  # node names, from an existing data directory
+    # From an existing data directory.
+    initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
+    seed: int | None = None  # None: random; 0 is a valid seed
+    profile: str = "demo"  # "demo" | "lan" | "wan"
+    policy: Policy | None = None  # overrides the profile's policy
+    # The bugs to inject, each named after the policy field that enables it.
+    injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
+    keep: bool = False  # keep running after the last operator detaches
+    record: str = ""  # the file for the recording; "": none
+    history: str = ""  # JSONL client history file; "": temporary, in the run directory
+    data_dir: str = ""  # persistent node directories; "": temporary, in the run directory
+    base_port: int = 0  # nodes use this port and the following; 0: free ones
+    workload_rate: float = 40.0  # operations per second of all clients together
+    clients: int = 4
+    run_base: str = ""  # where run directories are made; "": the user's runtime directory
+    preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")  # imported before forking
+    turns: bool = False  # record the debugger's trace from startup, as the command `messages on` does
+    node_entry: str = "cluster.node.process:run"
+    client_entry: str = "cluster.workload.process:run"
+    tuning: tuple[tuple[str, str], ...] = ()  # the (field, value) pairs of `--set`, applied after the profile
+    own: OwnSpec | None = None  # run a user's nodes, named in `members`, instead of the built-in ones
+
+
+class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
+    """The supervisor's only output on a successful start: the run directory at which clients attach."""
+
+    run_dir: str
+    pid: int
+
+
+class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
+    """The supervisor's output on a failed start. `usage` is true for a user error, false for an environment failure."""
+
+    reason: str = msgspec.field(name="why")
+    usage: bool

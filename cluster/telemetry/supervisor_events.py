@@ -1,0 +1,272 @@
+"""The events that a lab's supervisor reports. They are ground truth, such as a fault that it injected.
+
+An *attached client* is a process, such as the dashboard, that receives a lab's events and may send it commands.
+`cluster.telemetry.events` has the rules that apply to all events.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.commands.tuning import Tuning, TuningChange
+from cluster.core.types import Micros, NodeId
+from cluster.faults.plan import FaultPlan
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.exits import UnexpectedExit
+from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.traffic import BUILT_IN
+from cluster.telemetry.violations import ViolationDetail
+
+
+class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
+    """The first event of every recording. Displayed times are relative to its `at_us`."""
+
+    at_us: Micros
+    run: str
+    seed: int
+    nodes: tuple[NodeId, ...]
+    voters: tuple[NodeId, ...]
+    profile: str
+    quorum: int
+    threshold: float  # of the active failure detector, in φ
+    detector: str
+    heartbeat_us: Micros
+    election_min_us: Micros
+    gossip_interval_us: Micros
+    fanout: int
+    started_wall_s: float  # Unix time, for display
+    version: str
+    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # each is the policy field that enables the bug
+    committed: int = 0  # the commit index of the previous lab that used this data directory
+    committed_term: int = 0
+    tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
+    kind: str = BUILT_IN  # or `traffic.OWN` for user-supplied nodes, which use no Raft or gossip field
+    workload: str = ""  # of user-supplied nodes, such as "lin-kv"
+    program: str = ""  # the command line of user-supplied nodes, for display
+    log_dir: str = ""  # where the stderr of user-supplied nodes is kept after the run
+    consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
+    # One entry per node if the nodes are real servers, such as etcd. `program` is then the path of the file that
+    # describes them, and `workload` may be "".
+    servers: tuple[ServerInfo, ...] = ()
+
+
+class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
+    """The supervisor added a node to the running lab."""
+
+    at_us: Micros
+    node: NodeId
+
+
+class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
+    """The gossip and failure detector settings of all nodes, after a command that can change them.
+
+    `cause` is that command: "tune", "undo" or "reset". The values may be the same as before. For "tune", `changes`
+    lists the requested changes. For "undo", it lists the changes that are being reverted.
+    """
+
+    at_us: Micros
+    tuning: Tuning
+    cause: str
+    by: str  # the client that sent the command
+    changes: tuple[TuningChange, ...] = ()
+
+
+class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
+    """A node's process is now "starting", "up", "paused" or "down". `reason` is for display: "SIGKILL (crash #3)"."""
+
+    at_us: Micros
+    node: NodeId
+    state: str
+    pid: int
+    epoch: int
+    reason: str = msgspec.field(name="why")
+
+
+class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
+    """A fault started, or an active fault changed its deadline or targets.
+
+    Attributes:
+        kind: The command verb.
+        text: The command in normalized form, with node names in place of roles such as `leader`.
+        requested_text: The command as typed.
+        until_us: The deadline, or 0 for none.
+        by: The name of the command's sender.
+        changed_us: The time at which targets were removed from an active fault. `at_us` remains the fault's start time.
+    """
+
+    at_us: Micros
+    id: int
+    kind: str
+    text: str
+    requested_text: str = msgspec.field(name="asked")
+    targets: tuple[NodeId, ...]
+    until_us: Micros
+    by: str
+    changed_us: Micros = 0
+
+
+# Values of `FaultEnded.reason` that readers act on. Recordings store them, so they must not be reworded.
+ENDED_WITH_LAB = "the lab ended"
+
+ENDED_BY_CRASH = "the process was killed"
+
+
+class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
+    """A fault ended.
+
+    Attributes:
+        reason: "expired", "undone", "healed", "done", or one of the constants above.
+        residue: A description of the effects that outlast the fault, such as "the data on disk is lost", or "".
+    """
+
+    at_us: Micros
+    id: int
+    reason: str = msgspec.field(name="why")
+    residue: str
+
+
+class PlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
+    """The active link, clock and disk faults, and the sides of the partition (one side if there is none)."""
+
+    at_us: Micros
+    plan: FaultPlan
+    sides: tuple[tuple[NodeId, ...], ...]
+
+
+# The `client_name` of the `CommandDone` that reports that recording stopped before the lab did.
+RECORDER = "recorder"
+
+
+class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
+    """The response to a command. `outcome`, `value` and `fault` are as in `CommandResult`.
+
+    Attributes:
+        client_name: The name of the client that submitted the command.
+        request: The number by which that client identifies the command.
+        text: The command.
+        answer: A one-line response for display.
+    """
+
+    at_us: Micros
+    client_name: str = msgspec.field(name="seat")
+    request: int
+    text: str
+    ok: bool
+    answer: str
+    outcome: CommandOutcome | None = None  # None only from a supervisor of an earlier release
+    value: str | None = None
+    fault: int = 0
+
+    @classmethod
+    def from_result(
+        cls, at_us: Micros, client_name: str, request: int, text: str, result: CommandResult
+    ) -> CommandDone:
+        ok = result.outcome.succeeded or result.outcome is CommandOutcome.CANCELLED
+        return cls(at_us, client_name, request, text, ok, result.detail, result.outcome, result.value, result.fault)
+
+    @property
+    def result(self) -> CommandResult:
+        outcome = self.outcome or (CommandOutcome.DONE if self.ok else CommandOutcome.REJECTED)
+        return CommandResult(outcome, self.answer, self.value, self.fault)
+
+
+class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
+    """A client attached to the lab (if `joined`) or detached from it. An `observer` cannot send commands."""
+
+    at_us: Micros
+    client_name: str = msgspec.field(name="seat")
+    joined: bool
+    observer: bool
+
+
+class LabKept(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
+    """From now on, the lab keeps running after its last operator (a client that may send commands) detaches."""
+
+    at_us: Micros
+
+
+class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
+    """Workload totals and the latency of the last interval. `rate` is the target in operations per second, or 0."""
+
+    at_us: Micros
+    invoked: int
+    ok: int
+    failed: int
+    unknown: int
+    p50_us: Micros
+    p99_us: Micros
+    rate: int
+    # The total time in which operations were requested and none succeeded (see `check.availability`).
+    unavailable_us: Micros = 0
+    longest_gap_us: Micros = 0  # the longest single such period
+
+
+class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
+    """The status of a check: "ok", "violated" or "unknown".
+
+    `check_name` is "linearizable", "acked" (no acknowledged write is lost) or the name of an invariant. `evidence`
+    explains the status in one line, and `checked` is the number of records (operations or events) that were checked.
+    """
+
+    at_us: Micros
+    check_name: str = msgspec.field(name="light")
+    state: str
+    evidence: str
+    checked: int
+    detail: ViolationDetail | None = None  # set if the state is "violated"
+
+
+class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
+    """The result of checking, after the faults were healed, that no acknowledged write was lost."""
+
+    at_us: Micros
+    acked: int
+    lost: int
+    examples: tuple[str, ...]
+
+
+class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
+    """The whole lab was frozen or resumed.
+
+    On a resume, `until` is "role leader" if the lab will freeze again when a leader is elected, and otherwise "".
+    """
+
+    at_us: Micros
+    frozen: bool
+    until: str = ""
+
+
+class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
+    """A periodic event from the supervisor that advances the displayed clock. `cpu_us` is its total CPU time."""
+
+    at_us: Micros
+    cpu_us: Micros
+
+
+class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):
+    """The lab stopped. `clean` is true for an orderly shutdown."""
+
+    at_us: Micros
+    clean: bool
+    reason: str = msgspec.field(name="why")
+
+
+TruthEvent = (
+    LabOpened
+    | NodeAdded
+    | ProcessChanged
+    | UnexpectedExit
+    | FaultBegan
+    | FaultEnded
+    | PlanChanged
+    | TuningChanged
+    | CommandDone
+    | AttachmentChanged
+    | LabKept
+    | OpsCounted
+    | CheckStatusChanged
+    | AckedCounted
+    | FreezeChanged
+    | Heartbeat
+    | LabClosed
+)

@@ -1,0 +1,112 @@
+"""`TrafficView`, the state of a lab of user-supplied nodes, and the reducer that builds it from the router's events."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.traffic import (
+    FAILED,
+    HELD,
+    HELD_MAX,
+    INTERVENTIONS_MAX,
+    MESSAGES_MAX,
+    RUNNING,
+    STARTING,
+    STDERR_LINES_MAX,
+    InterceptionChanged,
+    Intervened,
+    MessageRecord,
+    MessagesLogged,
+    PhaseChanged,
+    RunChecked,
+    StderrLine,
+    StderrLogged,
+    StdinWritten,
+    TrafficCounted,
+    TrafficEvent,
+)
+
+
+class TrafficView(msgspec.Struct, frozen=True):
+    """The observed state of a lab of user-supplied nodes. Sequences are oldest first.
+
+    Attributes:
+        failure: The error message if `phase` is `FAILED`.
+        started_us: When the workload started, which is time zero of scripts; 0 before that.
+        messages: The newest messages, by ID.
+        held: The messages that are held now, by ID, even if `messages` no longer has them.
+        is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
+    """
+
+    phase: str = STARTING
+    failure: str = ""
+    started_us: Micros = 0
+    counts: TrafficCounted = TrafficCounted(0)
+    messages: dict[int, MessageRecord] = {}
+    held: dict[int, MessageRecord] = {}
+    messages_skipped: int = 0
+    stderr: dict[NodeId, tuple[StderrLine, ...]] = {}
+    stderr_skipped: int = 0
+    interventions: tuple[Intervened, ...] = ()
+    interception: InterceptionChanged = InterceptionChanged(0)
+    result: RunChecked | None = None
+    is_usage_error: bool = False
+
+
+def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
+    """Return the state after `event`."""
+    match event:
+        case TrafficCounted():
+            return replace(traffic, counts=event)
+        case MessagesLogged():
+            return _with_messages(traffic, event)
+        case StderrLogged():
+            return _with_stderr(traffic, event)
+        case PhaseChanged():
+            return _with_phase(traffic, event)
+        case Intervened():
+            return replace(traffic, interventions=(*traffic.interventions, event)[-INTERVENTIONS_MAX:])
+        case InterceptionChanged():
+            return replace(traffic, interception=event)
+        case RunChecked():
+            return replace(traffic, result=event)
+        case StdinWritten():
+            return traffic
+
+
+def _with_phase(traffic: TrafficView, event: PhaseChanged) -> TrafficView:
+    if event.phase == RUNNING:
+        return replace(traffic, phase=RUNNING, started_us=event.at_us)
+    failure = event.detail if event.phase == FAILED else ""
+    return replace(traffic, phase=event.phase, failure=failure, is_usage_error=event.is_usage_error)
+
+
+def _with_messages(traffic: TrafficView, event: MessagesLogged) -> TrafficView:
+    messages = dict(traffic.messages)
+    held = dict(traffic.held)
+    for record in event.records:
+        messages[record.id] = record
+        if record.state != HELD:
+            held.pop(record.id, None)
+        elif len(held) < HELD_MAX or record.id in held:
+            held[record.id] = record
+    newest = {number: messages[number] for number in sorted(messages)[-MESSAGES_MAX:]}
+    return replace(traffic, messages=newest, held=held, messages_skipped=traffic.messages_skipped + event.skipped)
+
+
+def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
+    added: dict[NodeId, list[StderrLine]] = {}
+    for line in event.lines:
+        added.setdefault(line.node, []).append(line)
+    stderr = dict(traffic.stderr)
+    for node, lines in added.items():
+        stderr[node] = (*stderr.get(node, ()), *lines)[-STDERR_LINES_MAX:]
+    return replace(traffic, stderr=stderr, stderr_skipped=traffic.stderr_skipped + event.skipped)
+
+
+def without_backlog(traffic: TrafficView) -> TrafficView:
+    """Keep only the last few stderr lines and messages, so that the state is small enough to send in one frame."""
+    stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
+    return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))
