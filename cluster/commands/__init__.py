@@ -2,7 +2,7 @@
 
 - `parse` turns a line into a `Command`, and the command's `canonical` method turns it back.
 - `resolve` maps roles such as `leader` to nodes.
-- `consequence` warns about dangerous commands.
+- `predict_loss_warning` warns about dangerous commands.
 - `complete` provides tab completion.
 - `parse_script` reads timed commands, and `unrolled` expands their repetitions.
 - `VERBS` is the table from which help is generated.

@@ -1,4 +1,7 @@
-"""Tab completion for operator commands, derived from the verb table and the cluster's current nodes and faults.
+"""Tab completion for operator commands.
+
+The candidates come from the verb tables, from a `Roster` (a snapshot of the cluster's nodes and faults), and from a
+`Dialect` (the commands and targets that this kind of lab accepts).
 
 Invariant: every completion is a valid command or the prefix of one, and none is offered twice.
 """
@@ -13,7 +16,7 @@ from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
 from cluster.commands.tunable_parameters import TUNABLE_FIELDS, match_field
-from cluster.commands.verb import Verb
+from cluster.commands.verb import ANY_FAULT_ID, ANY_NON_VOTER, ANY_TARGET, Verb
 from cluster.commands.verbs import VERBS, verb_at
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
@@ -33,28 +36,30 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     assert partial is not None, "the pattern also matches the empty end"
     stem = text[: partial.start()]
     prefix = partial.group().lower()
-    words = stem.split()
-    if not words:
+    typed_words = stem.split()
+    if not typed_words:
         return [stem + name for name in _verbs_starting_with(prefix, verbs_of(dialect))]
-    verb = verb_at(words[0]) or next((known for known in verbs_of(dialect) if words[0] in known.spellings), None)
+    verb = verb_at(typed_words[0]) or next(
+        (known for known in verbs_of(dialect) if typed_words[0] in known.spellings), None
+    )
     if verb is None:
         return []
-    if verb.verb == "get" and len(words) == 1:
+    if verb.verb == "get" and len(typed_words) == 1:
         return []  # keys cannot be completed
     if verb.verb == "set":
-        offers = _settings_or_values(words)
+        offers = _settings_or_values(typed_words)
     elif verb.verb == "tune":
-        offers = _tunable_fields_or_values(words)
+        offers = _parameters_or_values(typed_words)
     else:
-        offers = _next_words(verb.words, words, roster, dialect)
-    if verb.lasts and "for" not in words and stem[-1].isspace():
+        offers = _next_words(verb.words, typed_words, roster, dialect)
+    if verb.lasts and "for" not in typed_words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
     return [line for line in lines if _is_command_or_prefix(line, dialect)][:COMPLETIONS_MAX]
 
 
 def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
-    """Return the verbs that a lab accepts. They depend on whether it runs built-in nodes, a user's nodes or servers."""
+    """Return the verbs that this kind of lab accepts."""
     if not dialect.is_own:
         return VERBS
     from cluster.commands.verbs import own
@@ -68,16 +73,10 @@ def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
     return names or [spelling for verb in verbs for spelling in verb.spellings if spelling.startswith(prefix)]
 
 
-def _complete_after_every(complete_words: str, partial_word: str, roster: Roster, dialect: Dialect) -> list[str]:
+def _complete_after_every(every_prefix: str, rest: str, roster: Roster, dialect: Dialect) -> list[str]:
     """Complete the text after `every 5s`: an optional `for`, then any command except another `every`."""
-    commands = [
-        complete_words + line for line in complete(partial_word, roster, dialect) if not line.startswith("every")
-    ]
-    return (
-        [*commands, complete_words + "for"]
-        if " for " not in complete_words and partial_word in ("", "f", "fo")
-        else commands
-    )
+    commands = [every_prefix + line for line in complete(rest, roster, dialect) if not line.startswith("every")]
+    return [*commands, every_prefix + "for"] if " for " not in every_prefix and rest in ("", "f", "fo") else commands
 
 
 def _is_command_or_prefix(line: str, dialect: Dialect) -> bool:
@@ -91,34 +90,38 @@ def _is_command_or_prefix(line: str, dialect: Dialect) -> bool:
     return True
 
 
-def _next_words(argument_hints: tuple[str, ...], words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
-    """Return the candidates for the word after `words`. `argument_hints` is the verb's `Verb.words`."""
-    if words[-1] in ("for", "within", "every"):
+def _next_words(completions: tuple[str, ...], typed_words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
+    """Expand a verb's `completions` into the candidates for the word after `typed_words`."""
+    if typed_words[-1] in ("for", "within", "every"):
         return ["1s", "3s", "5s", "10s", "30s"]
     offers: list[str] = []
-    for slot in argument_hints:
-        if slot == "T":
-            named = {atom for word in words[1:] for atom in re.split(r"[,|>]", word)}
+    for completion in completions:
+        if completion == ANY_TARGET:
+            named = {atom for word in typed_words[1:] for atom in re.split(r"[,|>]", word)}
             offers += [atom for atom in (*ROLES, *dialect.server_names, *roster.nodes) if atom not in named]
-        elif slot == "N":
+        elif completion == ANY_NON_VOTER:
             offers += [
-                node for node in (*roster.nodes, roster.next_node) if node not in roster.voters and node not in words
+                node
+                for node in (*roster.nodes, roster.next_node)
+                if node not in roster.voters and node not in typed_words
             ]
-        elif slot == "ID":
+        elif completion == ANY_FAULT_ID:
             offers += [str(fault) for fault in roster.faults]
         else:
-            offers.append(slot)
+            offers.append(completion)
     return offers
 
 
-def _settings_or_values(words: list[str]) -> list[str]:
+def _settings_or_values(typed_words: list[str]) -> list[str]:
     """Return the candidates for the next word of `set`: setting names first, then the setting's values."""
-    if len(words) == 1:
+    if len(typed_words) == 1:
         return sorted(setting_sections())
-    return list(setting_values(words[1])) if words[1] in setting_sections() else []
+    return list(setting_values(typed_words[1])) if typed_words[1] in setting_sections() else []
 
 
-def _tunable_fields_or_values(words: list[str]) -> list[str]:
-    """Return the candidates for the next word of `tune`: typical values after a field, otherwise the fields."""
-    field = match_field(words[-1]) if len(words) % 2 == 0 else None  # "timeout" is both a field and a value
-    return list(TUNABLE_FIELDS if field is None else field.examples)
+def _parameters_or_values(typed_words: list[str]) -> list[str]:
+    """Return the candidates for the next word of `tune`: typical values after a parameter, or else the parameters."""
+    parameter = (
+        match_field(typed_words[-1]) if len(typed_words) % 2 == 0 else None
+    )  # "timeout" is both a parameter and a value
+    return list(TUNABLE_FIELDS if parameter is None else parameter.examples)

@@ -3,7 +3,7 @@
 A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. The command syntax is always the same,
 but labs accept different targets and settings. Each such variant is a `Dialect`:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
-- `OWN_LAB` is for node programs that the user supplies. It also accepts n0.
+- `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a *server file*. It also accepts the
   servers' names.
 - `incident_dialect` is for an *incident run*, which reproduces a known failure with application processes instead of a
@@ -43,7 +43,7 @@ class Dialect(msgspec.Struct, frozen=True):
         is_incident: Whether this is the dialect of an incident run.
         failpoints: The places in an incident's code at which the `arm` command can inject a fault.
         editors: The incident's text editor processes, into which the `type` command can insert text.
-        is_own: Whether the user supplies the nodes, either as node programs or as servers.
+        has_user_nodes: Whether the user supplies the nodes, either as node programs or as servers.
         servers: Pairs of a name from the server file and the nodes that it stands for. A group name has several.
     """
 

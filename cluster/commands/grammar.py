@@ -68,7 +68,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     elif name == "reject":
         raise UsageError("'reject' is supported only with a server file (faultline own FILE.toml); use 'partition'")
     elif dialect.is_own:
-        verb = _find_own_verb(name, rest)
+        verb = _find_message_node_verb(name, rest)
     else:
         verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
@@ -86,18 +86,18 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     return cast("Command", verb.read(line))
 
 
-def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
+def _find_message_node_verb(name: str, arguments: list[Word]) -> Verb | None:
     """Look up a verb for user-supplied node programs. Raise `UsageError` if only the built-in nodes support it."""
-    from cluster.commands.verbs import own
+    from cluster.commands.verbs import own, user_nodes
 
     if name in own.BUILT_IN_ONLY:
         raise UsageError(f"'{BY_SPELLING[name].name}' is supported only by the built-in nodes")
-    if name == "dup" and (not arguments or own.is_message_id(arguments[0])):
-        return own.DUPLICATE
+    if name == "dup" and (not arguments or user_nodes.is_message_id(arguments[0])):
+        return user_nodes.DUPLICATE
     if (
         name == BY_SPELLING["delay"].verb
         and arguments
-        and (own.is_message_id(arguments[0]) or _is_single_duration(arguments))
+        and (user_nodes.is_message_id(arguments[0]) or _is_single_duration(arguments))
     ):
         return own.BY_SPELLING["late"]  # `delay` with a target is the link fault
     return own.BY_SPELLING.get(name)
@@ -109,7 +109,7 @@ def _find_server_verb(name: str) -> Verb | None:
 
     if name in own.SERVER_BY_SPELLING:
         return own.SERVER_BY_SPELLING[name]
-    if _find_own_verb(name, []) is not None:
+    if _find_message_node_verb(name, []) is not None:
         raise UsageError(
             f"'{name}' acts on single messages, but servers exchange TCP byte streams; "
             "use partition, reject, latency or throttle"

@@ -28,8 +28,7 @@ from cluster.commands.verbs.scripting import Every, Expect
 from cluster.commands.verbs.settings import SetSetting, Tune
 from cluster.core.types import Micros
 
-# The default duration of a fault. Every fault expires, and is tracked as a *lease* until then. The default is long
-# enough for a demo, and short enough that a forgotten fault ends.
+# The default duration of a fault. It is long enough for a demo, and short enough that a forgotten fault ends.
 LEASE_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
@@ -66,7 +65,10 @@ Command = (
 
 
 def lasting(command: Leased) -> Micros:
-    """Return how long a command stays active unless it is healed. 0 means until the lab ends."""
+    """Return how long a command stays active unless it is healed.
+
+    A fault always has a limit. An `every` command without `for` has none, and the result is then 0.
+    """
     if command.for_us or isinstance(command, Every):
         return command.for_us
     return PAUSE_DEFAULT_US if isinstance(command, Pause) else LEASE_DEFAULT_US

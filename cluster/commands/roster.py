@@ -1,7 +1,7 @@
 """Resolves target expressions such as `leader` or `minority` to nodes, using a `Roster`: a snapshot of the cluster.
 
 An expression may name other nodes a moment later, but the same roster always gives the same result. That includes the
-random target `any`, whose random number is part of the roster (`Roster.draw`).
+random target `any`, whose random number is part of the roster (`Roster.random_index`).
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         faults: The ids of the active faults.
-        severed: The directed links that are partitioned.
-        diskless: The nodes whose disks hang or fail.
-        draw: A random number that selects the node for `any`.
+        blocked_links: The directed links that are partitioned.
+        failed_disks: The nodes whose disks hang or fail.
+        random_index: Selects the node for `any` from `running`, modulo its length.
     """
 
     nodes: tuple[NodeId, ...]

@@ -15,20 +15,20 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND
 
-TuningValue = str | int | float
+ParameterValue = str | int | float
 
 
 class TunableField(msgspec.Struct, frozen=True, kw_only=True):
-    """One field that can be tuned.
+    """One parameter that can be tuned.
 
     Attributes:
-        name: The name that the user types.
-        attribute: The attribute of `Tuning` that holds its value.
-        setting: The setting that stores it. The `set` command uses this name.
+        name: The name that the user types, such as "detector".
+        tuning_attribute: The attribute of `Tuning` that reports its value.
+        policy_attribute: The attribute of `GossipPolicy` or `DetectPolicy` that nodes read, such as "decider".
         kind: "choice", "number", "integer" or "duration" (in microseconds).
-        minimum: The inclusive lower limit of a numeric field. `maximum` is the upper limit.
+        minimum, maximum: The inclusive limits of a numeric parameter.
         examples: Typical values in ascending order, for completion. For a choice, all valid values.
-        used_by: The detectors whose verdicts depend on the field.
+        used_by: The failure detectors whose decisions depend on the parameter.
     """
 
     name: str
@@ -41,13 +41,13 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
     maximum: float = 0
     used_by: tuple[str, ...] = DETECTOR_NAMES
 
-    def parse(self, text: str) -> TuningValue:
+    def parse(self, text: str) -> ParameterValue:
         """Parse a value. Raise `UsageError`, with the valid values, if it is invalid."""
         value = match_name(text, self.examples) if self.kind == "choice" else self._parse_quantity(text)
         if value is None:
             spellings = " or ".join(ambiguous_readings(text))
             hint = f" (write {spellings})" if spellings else ""
-            raise UsageError(f"invalid {self.name} {_quote(text)}: expected {self.valid_values}{hint}")
+            raise UsageError(f"invalid {self.name} {quote_input(text)}: expected {self.valid_values}{hint}")
         return value
 
     def _parse_quantity(self, text: str) -> int | float | None:
@@ -60,7 +60,7 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
             return number
         return int(number) if number == int(number) else None
 
-    def format(self, value: TuningValue) -> str:
+    def format(self, value: ParameterValue) -> str:
         """Format a value so that `parse` returns it."""
         if isinstance(value, str):
             return value
@@ -77,7 +77,7 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
         return f"{noun} from {self.format(self.minimum)} to {self.format(self.maximum)}"
 
 
-_FIELDS = (
+_PARAMETERS = (
     TunableField(
         name="detector",
         attribute="detector",
@@ -140,10 +140,10 @@ _FIELDS = (
     ),
 )
 
-TUNABLE_FIELDS: dict[str, TunableField] = {field.name: field for field in _FIELDS}
-# Every accepted spelling of a field. `match_name` also ignores case and the choice of "-" or "_".
+TUNABLE_FIELDS: dict[str, TunableField] = {parameter.name: parameter for parameter in _PARAMETERS}
+# Every accepted spelling of a parameter. `match_name` also ignores case and the choice of "-" or "_".
 _SPELLINGS: dict[str, TunableField] = {
-    **{field.setting: field for field in _FIELDS},
+    **{parameter.setting: parameter for parameter in _PARAMETERS},
     **TUNABLE_FIELDS,
     "fan-out": TUNABLE_FIELDS["fanout"],
     "pause": TUNABLE_FIELDS["acceptable-pause"],
@@ -157,15 +157,17 @@ def quote_input(text: str) -> str:
 
 
 def match_field(name: str) -> TunableField | None:
-    """Return the field with this name, under any of its spellings, or None."""
+    """Return the parameter with this name, under any of its spellings, or None."""
     spelling = match_name(name, _SPELLINGS)
     return None if spelling is None else _SPELLINGS[spelling]
 
 
-def find_field(name: str) -> TunableField:
-    """Return the field with this name. Raise `UsageError`, with the valid choices, if there is none."""
-    field = match_field(name)
-    if field is None:
+def require_parameter(name: str) -> TunableField:
+    """Return the parameter with this name. Raise `UsageError`, with the valid choices, if there is none."""
+    parameter = match_field(name)
+    if parameter is None:
         choices = ", ".join(TUNABLE_FIELDS)
-        raise UsageError(f"unknown field {_quote(name)}{did_you_mean(name, TUNABLE_FIELDS)}; choose from {choices}")
-    return field
+        raise UsageError(
+            f"unknown field {quote_input(name)}{did_you_mean(name, TUNABLE_FIELDS)}; choose from {choices}"
+        )
+    return parameter

@@ -1,18 +1,8 @@
-"""Defines the gossip and failure detector parameters that a user can tune, and parses and applies changes to them.
+"""Parses changes to the tunable parameters of gossip and the failure detector, and applies them to a node's `Policy`.
 
-The `tune` command changes them on running nodes, and the `--set` option changes them at startup. The separate `set`
-command changes policy attributes directly.
+`tunable_parameters` lists the parameters. A `Tuning` holds the value of each, for display and for recordings.
 
-- A *field* is a tunable parameter, such as `acceptable-pause`. `TUNABLE_FIELDS` lists them.
-- A *setting* is an attribute of `GossipPolicy` or `DetectPolicy`, such as `acceptable_pause_us`. Each field is stored
-  in a setting.
-- A *tuning* holds a value for every field.
-- A *change* is a `(field, value)` pair in canonical text form, such as `("acceptable-pause", "500ms")`. Commands,
-  options and stored files all use this form.
-
-The φ (phi accrual) detectors compute a suspicion level from the mean and the deviation of past heartbeat intervals.
-
-Invariant: an unknown field or an invalid value is rejected, with the valid choices, before anything changes.
+Invariant: an unknown parameter or an invalid value is rejected, with the valid choices, before anything changes.
 """
 
 from __future__ import annotations
@@ -24,7 +14,7 @@ from msgspec.structs import replace
 
 from cluster.commands.quantities import write_duration
 from cluster.commands.settings import DETECTOR_NAMES
-from cluster.commands.tunable_parameters import _FIELDS, TuningValue, find_field
+from cluster.commands.tunable_parameters import _PARAMETERS, ParameterValue, quote_input, require_parameter
 from cluster.commands.tunable_parameters import TUNABLE_FIELDS as TUNABLE_FIELDS  # MOVED
 from cluster.commands.tunable_parameters import TunableField as TunableField  # MOVED
 from cluster.commands.tunable_parameters import match_field as match_field  # MOVED
@@ -32,21 +22,20 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import NODES_MAX, SECOND, Micros
 
+# A parameter's name and new value in canonical text form, such as ("acceptable-pause", "500ms"). Commands, options and
+# stored files all use this form.
 TuningChange = tuple[str, str]
 
-# The minimum deviation as a percentage of the gossip interval. Every timing profile uses this ratio.
+# `Tuning.std_floor_us` as a percentage of the gossip interval. Every timing profile uses this ratio.
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that `Tuning.is_plausible` accepts. `tune` allows less, but the `set` command allows this much.
+# The longest duration that `Tuning.is_plausible` accepts. It is the limit for any duration in a `Policy`.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
 class Tuning(msgspec.Struct, frozen=True, array_like=True):
-    """The value of every tunable field. Recordings store it by position.
-
-    `std_floor_us` is the minimum deviation that φ is computed with. It is derived from the gossip interval, not tuned.
-    """
+    """The value of every tunable parameter. Recordings store it by position."""
 
     detector: str
     threshold: float
@@ -54,6 +43,8 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
     timeout_us: Micros
     fanout: int
     interval_us: Micros
+    # The minimum deviation of heartbeat intervals with which the suspicion level φ is computed. It is derived from
+    # `interval_us`, not tuned.
     std_floor_us: Micros
 
     @classmethod
@@ -81,48 +72,48 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
             and all(0 < duration_us <= _PLAUSIBLE_DURATION_MAX_US for duration_us in durations_us)
         )
 
-    def value(self, field: str) -> TuningValue:
-        """Return the value of a field of `TUNABLE_FIELDS`. Durations are in microseconds."""
-        value: TuningValue = getattr(self, TUNABLE_FIELDS[field].attribute)
+    def value(self, parameter: str) -> ParameterValue:
+        """Return the value of a parameter, by its name. Durations are in microseconds."""
+        value: ParameterValue = getattr(self, TUNABLE_FIELDS[parameter].attribute)
         return value
 
-    def format_value(self, field: str) -> str:
-        """Format the value of a field as `tune` accepts it."""
-        return TUNABLE_FIELDS[field].format(self.value(field))
+    def format_value(self, parameter: str) -> str:
+        """Format the value of a parameter as `tune` accepts it."""
+        return TUNABLE_FIELDS[parameter].format(self.value(parameter))
 
     def describe(self) -> str:
-        """Format every field: "detector akka, threshold 8, acceptable-pause 150ms, …"."""
-        return ", ".join(f"{field} {self.format_value(field)}" for field in TUNABLE_FIELDS)
+        """Format every parameter: "detector akka, threshold 8, acceptable-pause 150ms, …"."""
+        return ", ".join(f"{parameter} {self.format_value(parameter)}" for parameter in TUNABLE_FIELDS)
 
     def changed_fields(self, other: Tuning) -> tuple[str, ...]:
-        """Return the fields whose values differ in `other`."""
-        return tuple(field for field in TUNABLE_FIELDS if self.value(field) != other.value(field))
+        """Return the parameters whose values differ in `other`."""
+        return tuple(parameter for parameter in TUNABLE_FIELDS if self.value(parameter) != other.value(parameter))
 
     def describe_change(self, after: Tuning) -> str:
-        """Format the fields that differ in `after`: "threshold 12 (was 8)". Return "" if none does."""
+        """Format the parameters that differ in `after`: "threshold 12 (was 8)". Return "" if none does."""
         return ", ".join(
             f"{name} {after.format_value(name)} (was {self.format_value(name)})" for name in self.changed_fields(after)
         )
 
 
-# The detector settings that are derived from the gossip interval.
-_INTERVAL_DEPENDENT_SETTINGS = ("first_estimate_us", "std_floor_us")
-# Every setting that a change can affect.
-TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_INTERVAL_DEPENDENT_SETTINGS)
+# The policy attributes that are derived from the gossip interval.
+_INTERVAL_DEPENDENT_ATTRIBUTES = ("first_estimate_us", "std_floor_us")
+# Every policy attribute that a change can affect.
+TUNABLE_ATTRIBUTES = (*(parameter.setting for parameter in _PARAMETERS), *_INTERVAL_DEPENDENT_ATTRIBUTES)
 
 
 def parse_change(name: str, value: str) -> TuningChange:
-    """Return a field and its value in canonical form. Raise `UsageError` for an unknown field or an invalid value."""
-    field = find_field(name)
-    return field.name, field.format(field.parse(value))
+    """Return a change in canonical form. Raise `UsageError` for an unknown parameter or an invalid value."""
+    parameter = require_parameter(name)
+    return parameter.name, parameter.format(parameter.parse(value))
 
 
 def parse_assignment(text: str) -> TuningChange:
-    """Parse `FIELD=VALUE`, as given to `--set`. Raise `UsageError` if the syntax, the field or the value is invalid."""
+    """Parse `NAME=VALUE`, as given to `--set`. Raise `UsageError` if the syntax, name or value is invalid."""
     name, equals, value = text.partition("=")
     if not equals:
         raise UsageError(
-            f"expected FIELD=VALUE, such as threshold=12, not {_quote(text)}; fields: {', '.join(TUNABLE_FIELDS)}"
+            f"expected FIELD=VALUE, such as threshold=12, not {quote_input(text)}; fields: {', '.join(TUNABLE_FIELDS)}"
         )
     return parse_change(name.strip(), value.strip())
 
@@ -130,14 +121,14 @@ def parse_assignment(text: str) -> TuningChange:
 def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:
     """Return a copy of `policy` with the changes applied in order. Raise `UsageError` for an invalid change."""
     for name, text in changes:
-        field = find_field(name)
-        value = field.parse(text)
-        if field.name == "interval":
+        parameter = require_parameter(name)
+        value = parameter.parse(text)
+        if parameter.name == "interval":
             policy = _with_interval(policy, int(value))
-        elif field.name == "fanout":
+        elif parameter.name == "fanout":
             policy = replace(policy, gossip=replace(policy.gossip, fanout=int(value)))
         else:
-            policy = replace(policy, detect=replace(policy.detect, **{field.setting: value}))
+            policy = replace(policy, detect=replace(policy.detect, **{parameter.setting: value}))
     return policy
 
 
@@ -154,10 +145,10 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
     )
 
 
-def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
-    """Return the settings that `with_tuning` assigns for these changes."""
-    settings = [find_field(name).setting for name, _ in changes]
-    return (*settings, *_INTERVAL_DEPENDENT_SETTINGS) if "interval_us" in settings else tuple(settings)
+def attributes_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
+    """Return the policy attributes that `with_tuning` assigns for these changes."""
+    attributes = [require_parameter(name).setting for name, _ in changes]
+    return (*attributes, *_INTERVAL_DEPENDENT_ATTRIBUTES) if "interval_us" in attributes else tuple(attributes)
 
 
 def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:

@@ -12,24 +12,33 @@ from cluster.core.errors import UsageError
 
 
 def _no_parser(line: Line) -> BaseCommand:
-    """Raise `UsageError`. This is the default `Verb.read`, for a verb that is declared without a parser."""
+    """Raise `UsageError`. This is the default `Verb.parse`, for a verb that is declared without a parser."""
     raise UsageError("this verb has no parser: declare it with read=")
+
+
+# The values of `Verb.danger`.
+DANGER_NONE = "none"
+DANGER_REVERSIBLE = "reversible"  # undo restores everything
+DANGER_MEMORY_LOSS = "residue"  # in-memory state is lost
+DANGER_DATA_LOSS = "data"  # data on disk can be lost
+
+# The placeholders in `Verb.completions`.
+ANY_TARGET = "T"  # nodes, and roles such as `leader`
+ANY_NON_VOTER = "N"  # including the next new node
+ANY_FAULT_ID = "ID"
 
 
 class Verb(msgspec.Struct, frozen=True, kw_only=True):
     """A command verb, with its parser and its help.
 
     Attributes:
-        verb: The name under which the command is stored in events, JSON and repro files. It never changes.
-        read: The parser. It turns the arguments into a command, and raises `UsageError` if they are invalid.
-        danger: How destructive the command is: "none", "reversible" (undo restores everything), "residue" (in-memory
-            state is lost) or "data" (data on disk can be lost).
+        stored_name: The verb in events, JSON and repro files, such as "cut". It never changes.
+        parse: Turns the arguments into a command, and raises `UsageError` if they are invalid.
         group: The section of the help that lists the verb.
-        undo: Help text that describes the effect of undoing the command.
-        words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
-            "ID" to active fault ids. Other words are literal.
-        lasts: Whether the command accepts a duration, such as `for 3s`.
-        display_name: Replaces `verb` in help and on screens.
+        undo_help: Describes the effect of undoing the command.
+        completions: The candidates for its arguments: literal words, and placeholders such as `ANY_TARGET`.
+        accepts_duration: Whether the command can end in a duration, such as `for 3s`.
+        display_name: Replaces `stored_name` in help and on screens, such as "partition".
         aliases: Further spellings that the parser accepts.
     """
 
@@ -38,7 +47,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     usage: str
     help: str
     group: str
-    danger: str = "reversible"
+    danger: str = DANGER_REVERSIBLE
     undo: str = ""
     example: str
     words: tuple[str, ...] = ()

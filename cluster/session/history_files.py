@@ -1,8 +1,7 @@
-"""Reads a client history from a text file, standard input or a recording, and runs the checker of its workload.
+"""Checks a client history with the checker of its workload.
 
-A *history* is a log with one entry for the invocation and one for the result of each client operation. A *recording* is
-the file that a lab writes with `--record`. It contains a history, and starts with the magic bytes `MARK`. The
-*workload*, such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
+A *history* is a log with one entry for the invocation and one for the result of each client operation. The *workload*,
+such as `lin-kv` (registers) or `txn-list-append`, selects the checker. `history_input` reads the history.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class CheckOptions(NamedTuple):
     Attributes:
         model: The name of the data model of each key, or "" to infer it.
         format: The name of the input format, or "" to detect it.
-        steps: The maximum number of steps in the checker's search for a valid order of the operations.
+        steps_max: The maximum number of steps in the checker's search for a valid order of the operations.
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         workload: The name of the workload, or "" to detect it.
         consistency: The consistency models for transactions, if any.
@@ -59,17 +58,18 @@ class CheckObserver:
         return nullcontext()
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
-        """Return an iterator that yields `entries` unchanged."""
+        """Wrap `entries`, unchanged, in an iterator that reports the progress of reading."""
         return entries
 
     def checker_callback(self, operations: int) -> Callable[[int, int], None]:
-        """Return the progress callback for a check of `operations` operations.
+        """Report the start of a register check of `operations` operations, and return its progress callback.
 
         The callback receives the number of operations checked and the number of search steps so far.
         """
         return lambda checked, steps: None
 
     def report_checking(self, operations: int) -> None:
+        """Report the start of any other check. Such a check reports no further progress."""
         return
 
     def warn(self, message: str) -> None:
@@ -109,8 +109,12 @@ def translate_errors(source: str) -> Iterator[None]:
 def _check(
     history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport | WorkloadReport:
-    if not options.workload and history.recording is not None and history.recording.workload in WORKLOADS:
-        options = options._replace(workload=history.recording.workload)
+    if (
+        not options.workload
+        and history.recorded_workload is not None
+        and history.recorded_workload.workload in WORKLOADS
+    ):
+        options = options._replace(workload=history.recorded_workload.workload)
     if options.workload:
         is_workload = options.workload != REGISTER_WORKLOAD
     else:
@@ -126,9 +130,9 @@ def _check_workload(
     with observer.loading():
         operations = load_operations(observer.track_reading(history.entries), history.skipped)
         workload = options.workload or detect_workload(operations)
-        _reject_unused_options(history.source, workload, options)
+        _reject_unused_options(history.display_name, workload, options)
         observer.report_checking(len(operations))
-        recorded_models = history.recording.consistency if history.recording else ()
+        recorded_models = history.recorded_workload.consistency if history.recorded_workload else ()
         result = check_workload(workload, operations, options.consistency or recorded_models)
     return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
 
@@ -136,11 +140,11 @@ def _check_workload(
 def _check_registers(
     history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport:
-    _reject_unused_options(history.source, REGISTER_WORKLOAD, options)
+    _reject_unused_options(history.display_name, REGISTER_WORKLOAD, options)
     with observer.loading():
         operations = _load_registers(history, options, observer)
     # A lab begins with an empty store.
-    initial = None if history.recording is not None and options.initial == UNSTATED else options.initial
+    initial = None if history.recorded_workload is not None and options.initial == UNSTATED else options.initial
     result = check_history(operations, options.steps, initial, observer.checker_callback(operations.count))
     return RegisterReport(operations, result, _elapsed_ms(started_s))
 
@@ -165,7 +169,7 @@ def _load_registers(history: OpenHistory, options: CheckOptions, observer: Check
     records = history.entries
     skipped = history.skipped
     # A regular file can be reread if the fast path fails.
-    if history.recording is None and history.path and Path(history.path).is_file():
+    if history.recorded_workload is None and history.path and Path(history.path).is_file():
         operations = build_operations_streaming(observer.track_reading(records), options.model, skipped)
         if operations is not None:
             return operations

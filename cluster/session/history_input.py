@@ -30,51 +30,46 @@ class RecordedWorkload(NamedTuple):
 
 
 class OpenHistory(NamedTuple):
-    """An opened history.
+    """A history whose entries are parsed on demand."""
 
-    `path` is "" if the history is not read from a file. `skipped` collects the reasons why input was skipped, and grows
-    as `entries` is consumed. `recording` is None unless the history comes from a recording.
-    """
-
-    path: str
+    path: str  # "" if the history is not read from a file
     entries: Iterator[HistoryEntry]
-    skipped: SkipReasons
-    recording: RecordedWorkload | None
-    parser: Iterator[HistoryEntry]  # the source of `entries`
+    skipped: SkipReasons  # why input was skipped; it grows as `entries` is consumed
+    recorded_workload: RecordedWorkload | None  # None unless the source is a recording
+    reader: Iterator[HistoryEntry]  # the original `entries`, kept for `close` in case a caller wraps them
 
     def close(self) -> None:
         """Free the text of a partly read history."""
-        if isinstance(self.parser, Generator):
-            self.parser.close()
+        if isinstance(self.reader, Generator):
+            self.reader.close()
 
     @property
-    def source(self) -> str:
+    def display_name(self) -> str:
         return source_name(self.path) or TEXT_SOURCE_NAME
 
 
 def source_name(path: str) -> str:
+    """Return the name of a history file for messages."""
     return "standard input" if path == "-" else path
 
 
 def read_entries(
-    history: str, format_name: str, skipped: SkipReasons, warn: Callable[[str], None]
+    path: str, format_name: str, skipped: SkipReasons, warn: Callable[[str], None]
 ) -> tuple[Iterator[HistoryEntry], RecordedWorkload | None]:
     """Return a history's entries, and its workload and consistency models if it is a recording (else None).
 
     The input text is freed after the last entry has been read.
     """
-    if Path(history).is_dir():
-        inside = next(
-            (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
-        )
-        raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
-    if history != "-" and starts_with(history, MARK):
-        return _read_recording(history, skipped, warn)
-    data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
+    if Path(path).is_dir():
+        inside = next((str(file) for name in _JEPSEN_HISTORY_FILES if (file := Path(path, name)).is_file()), "")
+        raise UsageError(f"{path} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
+    if path != "-" and starts_with(path, MARK):
+        return _read_recording(path, skipped, warn)
+    data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check)
     if data.startswith(MARK):
-        if history == "-" or not Path(history).is_file():
+        if path == "-" or not Path(path).is_file():
             raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
-        raise UsageError(f"{history} is a compressed recording: decompress it first")
+        raise UsageError(f"{path} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN_MAGIC):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
     return entries(_decode(data, format_name), format_name, skipped), None

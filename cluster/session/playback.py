@@ -44,7 +44,7 @@ class Playback:
     `events()` continues from there.
 
     Attributes:
-        note: A warning about damaged parts of the file, if there are any. Playback skips those parts.
+        damage_warning: Describes the damaged parts of the file, if there are any. Playback skips those parts.
     """
 
     def __init__(self, recording: Recording) -> None:
@@ -52,7 +52,7 @@ class Playback:
         self.note = recording.damage_warning
         self.speed = 1.0
         self.playing = False
-        self._next_event = 1  # the first event opens the lab: nothing can be shown before it
+        self._event_count = 1  # the first event opens the lab: nothing can be shown before it
         self._view = fold(EMPTY, recording.event(0))
         self.initial = self._view
         self._checkpoints: dict[int, ClusterView] = {1: self._view}
@@ -71,6 +71,7 @@ class Playback:
 
     @property
     def observer(self) -> bool:
+        """Whether the session is read-only, which a recording always is."""
         return True
 
     async def submit(self, text: str) -> int:
@@ -98,8 +99,7 @@ class Playback:
 
     @property
     def position_us(self) -> Micros:
-        """The current playback time."""
-        return self._clock_us() - self.recording.began_us
+        return self._playback_timestamp_us() - self.recording.began_us
 
     @property
     def length_us(self) -> Micros:
@@ -109,36 +109,36 @@ class Playback:
     def position(self) -> Position:
         """A progress summary: the playback time, the recording's length and its chapters (see `step_chapter`)."""
         outline = self.recording.outline
-        return Position(self.position_us, self.length_us, outline.chapter_at(self._next_event), outline)
+        return Position(self.position_us, self.length_us, outline.chapter_at(self._event_count), outline)
 
     @property
     def at_end(self) -> bool:
-        return self._next_event >= self.recording.count
+        return self._event_count >= self.recording.count
 
     def pause(self) -> None:
-        self._restart_clock()
+        self._move_anchor()
         self.playing = False
         self._changed.set()
 
     def resume(self) -> None:
-        self._restart_clock()
+        self._move_anchor()
         self.playing = True
         self._changed.set()
 
     def set_speed(self, speed: float) -> None:
         """Set the speed factor, clamped to the range of `SPEEDS`."""
-        self._restart_clock()
+        self._move_anchor()
         self.speed = min(max(speed, SPEEDS[0]), SPEEDS[-1])
         self._changed.set()
 
     def seek(self, position_us: Micros) -> ClusterView:
-        """Move to the playback time `position_us`."""
+        """Move to a playback time."""
         at_us = self.recording.began_us + min(max(position_us, 0), self.length_us)
         return self._move_to_event(max(1, self.recording.count_events_until(at_us)), at_us)
 
     def step(self, events: int = 1) -> ClusterView:
         """Move forward by a number of events, or back if it is negative, and pause."""
-        number = min(max(self._next_event + events, 1), self.recording.count)
+        number = min(max(self._event_count + events, 1), self.recording.count)
         view = self._move_to_event(number, None)
         self.playing = False
         return view
@@ -161,8 +161,8 @@ class Playback:
         further chapter, move to the end or the beginning of the recording.
         """
         begins = [chapter.event_count for chapter in self.recording.outline.chapters]
-        later = [position for position in begins if position > self._next_event]
-        earlier = [position for position in begins if position < self._next_event]
+        later = [count for count in begins if count > self._event_count]
+        earlier = [count for count in begins if count < self._event_count]
         view = self._move_to_event(
             min(later, default=self.recording.count) if chapters > 0 else max(earlier, default=1), None
         )
@@ -176,50 +176,50 @@ class Playback:
     @property
     def current_event_text(self) -> str:
         """A description of the newest event in the view, such as `event 312 of 2044: vote given, n3`."""
-        event = self.recording.event(self._next_event - 1)
+        event = self.recording.event(self._event_count - 1)
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__).lower()
         node = getattr(event, "node", "")
-        return f"event {self._next_event} of {self.recording.count}: {name}" + (f", {node}" if node else "")
+        return f"event {self._event_count} of {self.recording.count}: {name}" + (f", {node}" if node else "")
 
     def _find_next_line(self, matches: Callable[[LogLine], bool]) -> int:
         """Return the event count at which the next matching log line appears, or the total if there is none."""
         view = self._view
-        for position, event in enumerate(
-            self.recording.events(self._next_event, self.recording.count), self._next_event + 1
+        for count, event in enumerate(
+            self.recording.events(self._event_count, self.recording.count), self._event_count + 1
         ):
             total = view.log_total
             view = fold(view, event)
             if view.log_total > total and matches(view.log[-1]):
-                return position
+                return count
         return self.recording.count
 
     def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
         """Return the event count at which the previous matching log line appears, or 1 if there is no such line."""
         # Log lines are derived by applying events to a view, so replay forward from each checkpoint, newest first.
-        until = self._next_event - 1
-        for checkpoint in sorted((position for position in self._checkpoints if position <= until), reverse=True):
+        until = self._event_count - 1
+        for checkpoint in sorted((count for count in self._checkpoints if count <= until), reverse=True):
             view = self._checkpoints[checkpoint]
             found = 0
-            for position, event in enumerate(self.recording.events(checkpoint, until), checkpoint + 1):
+            for count, event in enumerate(self.recording.events(checkpoint, until), checkpoint + 1):
                 total = view.log_total
                 view = fold(view, event)
-                found = position if view.log_total > total and matches(view.log[-1]) else found
+                found = count if view.log_total > total and matches(view.log[-1]) else found
             if found:
                 return found
             until = checkpoint
         return 1
 
     def _move_to_event(self, event_count: int, at_us: Micros | None) -> ClusterView:
-        """Rebuild the view after `event_count` events, and set the clock to `at_us` (None: the newest event's time)."""
+        """Rebuild the view after `event_count` events, and move to the timestamp `at_us` (None: the last event's)."""
         start = self._find_checkpoint(event_count)
         view = self._checkpoints[start]
-        if start <= self._next_event <= event_count:
-            start = self._next_event
+        if start <= self._event_count <= event_count:
+            start = self._event_count
             view = self._view
-        for position, event in enumerate(self.recording.events(start, event_count), start + 1):
+        for count, event in enumerate(self.recording.events(start, event_count), start + 1):
             view = fold(view, event)
-            self._keep_checkpoint(position, view)
-        self._next_event = event_count
+            self._keep_checkpoint(count, view)
+        self._event_count = event_count
         self._view = view
         self._anchor = (time.monotonic(), view.latest_event_us if at_us is None else at_us)
         self._changed.set()
@@ -227,47 +227,49 @@ class Playback:
 
     def _find_checkpoint(self, event_count: int) -> int:
         """Return the event count of the checkpoint from which to rebuild the view after `event_count` events."""
-        newest = max(position for position in self._checkpoints if position <= event_count)
+        newest = max(count for count in self._checkpoints if count <= event_count)
         if self._has_full_checkpoints:
             return newest
-        lab_times_us = {position: lab_us(view, view.now_us) for position, view in self._checkpoints.items()}
+        lab_times_us = {count: lab_us(view, view.now_us) for count, view in self._checkpoints.items()}
         history_began_us = lab_times_us[newest] - HISTORY_US
-        return max((position for position, at_us in lab_times_us.items() if at_us < history_began_us), default=1)
+        return max((count for count, at_us in lab_times_us.items() if at_us < history_began_us), default=1)
 
-    def _keep_checkpoint(self, position: int, view: ClusterView) -> None:
-        """Save `view` as a checkpoint if its event count, `position`, is a multiple of the checkpoint interval."""
-        if position % self._checkpoint_interval == 0:
-            self._checkpoints[position] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
+    def _keep_checkpoint(self, event_count: int, view: ClusterView) -> None:
+        """Save `view` as a checkpoint if `event_count` is a multiple of the checkpoint interval."""
+        if event_count % self._checkpoint_interval == 0:
+            self._checkpoints[event_count] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
 
     def _take_due_events(self) -> tuple[Event, ...]:
-        """Consume the events that are due at the playback clock, up to `_BATCH_EVENTS_MAX`."""
+        """Consume the events that are due at the playback time, up to `_BATCH_EVENTS_MAX`."""
         if not self.playing:
             return ()
-        now = self._clock_us()
+        now = self._playback_timestamp_us()
         batch: list[Event] = []
-        while self._next_event < self.recording.count and len(batch) < _BATCH_EVENTS_MAX:
-            event = self.recording.event(self._next_event)
+        while self._event_count < self.recording.count and len(batch) < _BATCH_EVENTS_MAX:
+            event = self.recording.event(self._event_count)
             if event.at_us > now:
                 break
             batch.append(event)
-            self._next_event += 1
+            self._event_count += 1
             self._view = fold(self._view, event)
-            self._keep_checkpoint(self._next_event, self._view)
+            self._keep_checkpoint(self._event_count, self._view)
         return tuple(batch)
 
     def _seconds_until_next_event(self) -> float | None:
         """Return the wall-clock seconds until the next event is due, or None if paused or at the end."""
         if not self.playing or self.at_end:
             return None
-        return max(0.0, (self.recording.event(self._next_event).at_us - self._clock_us()) / 1e6 / self.speed)
+        return max(
+            0.0, (self.recording.event(self._event_count).at_us - self._playback_timestamp_us()) / 1e6 / self.speed
+        )
 
-    def _clock_us(self) -> Micros:
-        """Return the playback clock: the current playback time, as a timestamp comparable to those of the events."""
+    def _playback_timestamp_us(self) -> Micros:
+        """Return the playback time as a timestamp, for comparison with an event's `at_us`."""
         wall_s, at_us = self._anchor
         if not self.playing:
             return at_us
         return min(at_us + round((time.monotonic() - wall_s) * 1e6 * self.speed), self.recording.ended_us)
 
-    def _restart_clock(self) -> None:
-        """Restart the playback clock from the current playback time, before a pause, a resume or a speed change."""
-        self._anchor = (time.monotonic(), self._clock_us())
+    def _move_anchor(self) -> None:
+        """Measure from the current playback time from now on. Call this before a pause, a resume or a speed change."""
+        self._anchor = (time.monotonic(), self._playback_timestamp_us())

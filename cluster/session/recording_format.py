@@ -6,7 +6,8 @@ that starts with a type tag and ends with a checksum, for example `["heard", [ev
 The type tag identifies the content:
 - "heard": lab events, such as a leader change.
 - "hist": lines of the client history.
-- "turns": a batch of the debugger's *trace*, which lists the inputs that the nodes handled.
+- "turns": a batch of the debugger's *trace*, which lists the inputs that the nodes handled. Such a batch is written
+  wrapped in an empty "hist" frame, which earlier releases skip silently.
 
 A frame is *damaged* if its checksum is wrong or it cannot be decoded. An event or frame that merely has an unknown type
 comes from a newer release, and is skipped and reported.
@@ -35,14 +36,15 @@ MARK: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whateve
 MAGIC: Final = MARK + b"%d\n" % VERSION
 # The start of a frame body: its msgpack array length and type tag. The checksum adds one item to the array.
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
-_TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
+# The second "hist" prefix, with one more item, is that of a wrapped trace batch.
+_CHECKSUMMED_FRAME_PREFIXES: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TRACE_FRAME_START: Final = b"\x94\xa5turns"
 # The start of a "hist" frame that wraps a trace batch (see `wrap_in_history_frame`).
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
 _UNKNOWN_TYPES_SHOWN_MAX = 5
-_HEADER = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
+_HEADER_PATTERN = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
 _HEADER_BYTES_MAX: Final = len(MARK) + 7
 
 
@@ -52,7 +54,7 @@ def read_header(file: BinaryIO, name: str) -> int:
     Raise `UsageError` if the header is missing or damaged, and `NewerFormat` if its version exceeds `VERSION`.
     """
     head = file.read(_HEADER_BYTES_MAX)
-    if (found := _HEADER.match(head)) is None:
+    if (found := _HEADER_PATTERN.match(head)) is None:
         packed = "; it is compressed: decompress it first with gunzip" if head.startswith(b"\x1f\x8b") else ""
         raise UsageError(
             f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}"
@@ -65,8 +67,7 @@ def read_header(file: BinaryIO, name: str) -> int:
 def wrap_in_history_frame(frame: bytes) -> bytes:
     """Convert a "turns" frame into a "hist" frame that has no lines and carries the trace batch as an extra item.
 
-    Trace batches are written in this form so that earlier releases skip them silently. `decode_frame` accepts both
-    forms.
+    `decode_frame` accepts both forms.
     """
     # The "turns" tag is removed, because a reader finds the next frame after damage by searching for a tag, and would
     # mistake the batch for a frame. Nodes leave enough room in a frame for the added bytes.
@@ -86,7 +87,7 @@ def with_checksum(frame: bytes) -> bytes:
 
 def _is_checksum_valid(body: bytes) -> bool:
     # A frame that an earlier release wrote has no checksum, and is accepted without this check.
-    if not body.startswith(_TYPES_WITH_CHECKSUM):
+    if not body.startswith(_CHECKSUMMED_FRAME_PREFIXES):
         return True
     return body[-_CHECKSUM_BYTES:-4] == _CHECKSUM_PREFIX and zlib.crc32(body[:-4]) == int.from_bytes(body[-4:], "big")
 

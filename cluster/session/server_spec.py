@@ -26,7 +26,7 @@ from cluster.telemetry.specs import LabSpec, OwnSpec
 NO_WORKLOAD: Final = "none"
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
 
-_DEFAULT_OPTIONS = OwnSpec(command=())
+_DEFAULT_OPTIONS = OwnSpec(command=())  # each server has its own command in the file
 _REDIS_PROGRAMS = ("redis-server", "valkey-server")
 
 
@@ -47,7 +47,8 @@ def build_server_spec(
 
     Args:
         workload: Overrides the file's workload. With `NO_WORKLOAD`, the servers run only for the user's own clients.
-        clients: The number of workload clients. 0: two for each server that has a `client`.
+        clients: The number of workload clients. If 0, two are started for each server whose entry in the file has a
+            `client` key.
         allow_external: Whether servers may listen on addresses other than loopback.
         options: The options that apply to every lab of user-supplied nodes, such as `nemesis` and `log_dir`.
 

@@ -1,280 +1,83 @@
-"""Runs the safety checks of a live lab, and emits the status of each check.
+"""`Checkers`, the base class of the safety checks of a live lab. Each kind of lab has a subclass.
 
 The main input is the *client history*, which has one line for the invocation of each operation and one for its
-completion. There are three kinds of check:
-- `linearizable` checks the history. For example, a read must not return a value that had already been overwritten.
-- `acked` checks that no acknowledged write was lost. The clients read their writes back for it.
-- The *monitors* each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
+completion. The output is a status for each check: "ok", "violated" or, if it cannot be decided, "unknown".
 
-A status is `ok`, `violated` or, if the check cannot be decided, `unknown`. No check relies on a node's own assessment
-of its safety.
+Invariant: no check relies on a node's own assessment of its safety.
 """
 
 from __future__ import annotations
 
 import asyncio
-import heapq
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
-from cluster.check.availability import GapMeter
-from cluster.check.invariants import Monitors
-from cluster.check.linearizability import LiveChecker
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.control import AckedCountResult, History
-from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, OpsCounted
-from cluster.telemetry.history_line import NOT_SWAPPED, RESET, SLOT_PREFIX, HistoryLine
-from cluster.telemetry.hot_keys import hot_key_unused_from
+from cluster.core.types import Micros
+from cluster.supervisor.operation_stats import OperationStats
+from cluster.telemetry.control import History
+from cluster.telemetry.events import CheckStatusChanged, Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
-
-# History lines arrive out of order, because the clients' sockets are read in any order. Each line therefore waits this
-# long in a queue that is sorted by timestamp, so that no effect is checked before its cause.
-_HOLD_BACK_US: Micros = 100 * MS
-_QUEUED_LINES_MAX = 200_000
-# Clients regularly move on to new keys. To bound memory, a key's history is discarded after this long without use.
-_KEY_IDLE_US: Micros = 60 * SECOND
-_LATENCIES_MAX = 20_000
 
 Publish = Callable[[Event], None]
 
 
-class LiveCheckers:
-    """The checks of one lab, and its operation counters. Call `tick` a few times per second.
+class Checkers(ABC):
+    """The checks of one lab, and the statistics of its client operations.
 
     Args:
         publish: Emits an event, such as a changed status.
         record_line: Saves a history line to the lab's output files.
-        clock: The lab's clock, which stops while the lab is frozen. Outages are measured on it.
-
-    Attributes:
-        rate: The workload's target in operations per second. It is only copied into `OpsCounted` events.
+        clock: The lab's clock, which stops while the lab is frozen.
     """
 
     def __init__(
         self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
     ) -> None:
         self._publish = publish
-        self._clock = clock or LabClock()
         self._record_line = record_line
+        self._clock = clock or LabClock()
         self._statuses: dict[str, tuple[str, str, int]] = {}  # check -> (state, evidence, number checked)
-        self._counts = {"invoke": 0, "ok": 0, "fail": 0, "info": 0}
-        self._latencies: list[Micros] = []
-        self.rate = 0
-        self.write_listeners: list[Callable[[Micros], None]] = []  # called with the time of each acknowledged write
-        self._gaps = GapMeter()
-        self._outage_before_us = 0  # before the last reset
-        self._longest_gap_before_us = 0
-        self.reset()
+        self.stats = OperationStats()
 
-    def reset(self, now: Micros | None = None) -> None:
-        """Discard the checkers' state for a new cluster.
-
-        If `now` is given, record a reset at that time in the history.
-        """
-        if now is not None:
-            self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
-        self._checker = LiveChecker()
-        self._outage_before_us = self._outage_us()
-        self._longest_gap_before_us = self._longest_gap_us()
-        self._gaps = GapMeter()
-        self._monitors = Monitors()
-        self._queued_lines: list[tuple[Micros, int, HistoryLine, Micros]] = []
-        self._lines_queued = 0
-        self._key_last_used_us: dict[str, Micros] = {}
-        self._overflowed = self._has_late_operation = False
-        self._has_lost_writes = False
-        self._statuses.pop("acked", None)
-
-    # ---- input --------------------------------------------------------------------------------------------------
-
+    @abstractmethod
     def add_history(self, history: History, now: Micros) -> None:
-        """Count, record and queue a batch of a client's history."""
-        for line in history.lines:
-            self._count_operation(line)
-            if line.kind == "ok" and line.f != "read":
-                self.record_write(line.at_us)
-            self._record_line(line)
-            self._queue_line(line, now)
-        self._latencies += history.latencies_us[: max(0, _LATENCIES_MAX - len(self._latencies))]
+        """Record a batch of history lines, and feed it to the checks and to `stats`."""
 
-    def record_write(self, at_us: Micros) -> None:
-        """Pass the time of an acknowledged write to the `write_listeners`."""
-        for listener in self.write_listeners:
-            listener(at_us)
-
-    def _count_operation(self, line: HistoryLine) -> None:
-        """Count a history line by its kind, such as `ok` or `fail`."""
-        # A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
-        kind = "ok" if line.error == NOT_SWAPPED else line.kind
-        self._counts[kind] = self._counts.get(kind, 0) + 1
-
-    def _queue_line(self, line: HistoryLine, now: Micros) -> None:
-        if len(self._queued_lines) >= _QUEUED_LINES_MAX:
-            self._overflowed = True
-            return
-        self._lines_queued += 1
-        heapq.heappush(self._queued_lines, (line.at_us, self._lines_queued, line, now))
-
+    @abstractmethod
     def handle_event(self, event: Event) -> None:
-        """Feed an event to the invariant monitors."""
-        if self._monitors.feed(event):
-            self._emit_invariant_statuses(event.at_us)
+        """Feed one of the lab's events to the checks."""
 
-    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, incomplete_reason: str = "") -> None:
-        """Update the `acked` check from the clients' read-back of their acknowledged writes.
+    @abstractmethod
+    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
+        """Emit the statuses that changed. Call this a few times per second.
 
-        `incomplete_reason`, if not empty, explains why `counts` is incomplete.
+        All history that was sent by `drained_us` has been added (see `drain_sockets`). It defaults to `now`.
         """
-        complete = bool(counts) and not incomplete_reason and all(count.complete for count in counts)
-        acked = sum(count.acked for count in counts)
-        lost = sum(count.lost for count in counts)
-        examples = tuple(example for count in counts for example in count.examples)[:5]
-        if lost:
-            self._has_lost_writes = True
-            evidence = f"{lost} acknowledged {'write' if lost == 1 else 'writes'} lost: {', '.join(examples)}"
-            self._set_status("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
-        elif not complete:
-            if not self._has_lost_writes:
-                self._statuses.pop("acked", None)  # emit the status even if it is unchanged: a caller waits for it
-                self._set_status(
-                    "acked",
-                    "unknown",
-                    incomplete_reason or "the cluster could not be read after the faults were healed",
-                    acked,
-                    now,
-                )
-            return
-        elif not self._has_lost_writes:
-            self._set_status("acked", "ok", f"all {acked} present", acked, now)
-        self._publish(AckedCounted(now, acked, lost, examples))
-
-    # ---- output -------------------------------------------------------------------------------------------------
-
-    def tick(self, now: Micros, read_us: Micros | None = None) -> None:
-        """Check the lines that have waited long enough, and emit the statuses that changed.
-
-        `read_us` is the time up to which all sockets have been read (see `all_sockets_read`). It defaults to `now`.
-        """
-        # A client reports an invocation before it sends the operation. By the time a completion is checked, the
-        # invocations of all earlier operations have therefore arrived.
-        until_us = (now if read_us is None else read_us) - _HOLD_BACK_US
-        while self._queued_lines and self._queued_lines[0][3] <= until_us:
-            self._check_line(heapq.heappop(self._queued_lines)[2], now)
-        self._forget_idle_keys(now)
-        state = self._checker.state
-        if state == "ok" and (self._overflowed or self._has_late_operation):
-            state = "unknown"
-        detail = self._checker.violations[0].detail if self._checker.violations else None
-        self._set_status("linearizable", state, self._explain_linearizability(), self._checker.checked, now, detail)
-        self._emit_invariant_statuses(now)
-        if "acked" not in self._statuses:
-            self._set_status("acked", "ok", "not verified yet", 0, now)
-
-    def _check_line(self, line: HistoryLine, now: Micros) -> None:
-        lab_us = self._clock.past_lab_time(line.at_us)  # a freeze does not count as unavailability
-        self._gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
-        if line.key.startswith(SLOT_PREFIX):
-            return  # each has a single writer, and the `acked` check covers them
-        if self._overflowed:
-            return  # with gaps in the history, a read of a dropped write would look like a violation
-        if self._key_last_used_us.pop(line.key, None) is None and _is_key_abandoned(line.key, now):
-            # A completion alone belongs to an operation that was already checked.
-            self._has_late_operation |= line.kind == "invoke"
-            return
-        self._key_last_used_us[line.key] = now  # newest last
-        self._checker.feed(line)
-        self._monitors.feed(line)
-
-    def _outage_us(self) -> Micros:
-        """Return the total duration of the outages (see `cluster.check.availability`)."""
-        return self._outage_before_us + self._gaps.snapshot().total_outage_us
-
-    def _longest_gap_us(self) -> Micros:
-        """Return the longest period in which clients sent requests and none succeeded."""
-        return max(self._longest_gap_before_us, self._gaps.snapshot().longest_gap_us)
-
-    def _forget_idle_keys(self, now: Micros) -> None:
-        """Finish checking the keys that are out of use, and discard their history."""
-        # The final check includes operations with an unknown outcome. Discarding history never turns `unknown` back
-        # into `ok`, and a later operation on a discarded key makes `linearizable` unknown.
-        while self._key_last_used_us:
-            key, at_us = next(iter(self._key_last_used_us.items()))
-            if now - at_us < _KEY_IDLE_US:
-                return
-            del self._key_last_used_us[key]
-            if not _is_key_abandoned(key, now):
-                self._checker.retire(key)
-            else:
-                self._checker.forget(key)  # adds any violation that it finds to `violations`
-
-    def _explain_linearizability(self) -> str:
-        """Explain why the linearizability check is violated or unknown, or return "" if it is neither."""
-        if self._checker.state == "violated":
-            return self._checker.violations[0].evidence
-        if self._checker.unknown:
-            return next(iter(self._checker.unknown.values()))
-        if self._has_late_operation:
-            return "a delayed client accessed a key that the checker no longer tracks"
-        return "operations arrived faster than the checker could process them" if self._overflowed else ""
-
-    def _emit_invariant_statuses(self, now: Micros) -> None:
-        for check, status in self._monitors.statuses().items():
-            self._set_status(check, status.state, status.evidence, status.checked, now, status.detail)
 
     def _set_status(
-        self, check: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
+        self,
+        check: str,
+        state: str,
+        evidence: str,
+        checked_count: int,
+        now: Micros,
+        detail: ViolationDetail | None = None,
     ) -> None:
         """Emit the check's status, as a `CheckStatusChanged` event, if it differs from the last one emitted."""
         before = self._statuses.get(check)
-        if before is not None and before[:2] == (state, evidence) and before[2] == checked:
+        if before is not None and before[:2] == (state, evidence) and before[2] == checked_count:
             return
-        self._statuses[check] = (state, evidence, checked)
-        self._publish(CheckStatusChanged(now, check, state, evidence, checked, detail))
-
-    def take_op_counts(self, now: Micros) -> OpsCounted:
-        """Return the operation totals, and the latency percentiles since the previous call."""
-        latencies = sorted(self._latencies)
-        self._latencies = []
-        return OpsCounted(
-            at_us=now,
-            invoked=self._counts["invoke"],
-            ok=self._counts["ok"],
-            failed=self._counts["fail"],
-            unknown=self._counts["info"],
-            p50_us=_quantile(latencies, 0.5),
-            p99_us=_quantile(latencies, 0.99),
-            rate=self.rate,
-            unavailable_us=self._outage_us(),
-            longest_gap_us=self._longest_gap_us(),
-        )
+        self._statuses[check] = (state, evidence, checked_count)
+        self._publish(CheckStatusChanged(now, check, state, evidence, checked_count, detail))
 
 
-async def all_sockets_read() -> Micros:
+async def drain_sockets() -> Micros:
     """Wait for the event loop to read all sockets. Return a time such that all data received by then has been read."""
     # On a busy machine one loop iteration can take seconds, so the time after the wait would not be a safe bound.
     began_us = now_us()
     for _ in range(2):  # in the first iteration, this task resumes before the sockets are read
         await asyncio.sleep(0)
     return began_us
-
-
-def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
-    lost = sum(count.lost for count in counts)
-    first = next((count.first_lost for count in counts if count.first_lost is not None), None)
-    if first is None:
-        return ViolationDetail(lost=lost)
-    key, acknowledged, present = first
-    return ViolationDetail(key=key, values=(str(acknowledged), None if present is None else str(present)), lost=lost)
-
-
-def _is_key_abandoned(key: str, now: Micros) -> bool:
-    """Return whether clients stopped choosing `key` so long ago that only a stalled client could still be using it."""
-    retired_us = hot_key_unused_from(key)
-    return retired_us is not None and retired_us + _KEY_IDLE_US <= now
-
-
-def _quantile(sorted_us: list[Micros], fraction: float) -> Micros:
-    return sorted_us[min(len(sorted_us) - 1, int(fraction * len(sorted_us)))] if sorted_us else 0

@@ -1,11 +1,11 @@
 """Executes operator commands against a live lab, with one handler per verb.
 
-The *issuer* is the name of the client that sent a command. A *lease* is the record of an active fault, or of an `every`
-command, which repeats another command. A *roster* is a snapshot of the nodes and their roles, against which targets are
-resolved. A handler's `unresolved` parameter is the command before its targets were resolved, for use in error messages.
+The *issuer* is the name of the client that sent a command. A handler's `unresolved` parameter is the command as parsed,
+for use in error messages.
 
 Invariants:
-- Targets that name a role, such as `leader`, are resolved to nodes here, at the moment the command runs.
+- Targets that name a role, such as `leader`, are resolved to nodes here, from a `Roster` (a snapshot of the cluster) at
+  the moment the command runs.
 - Every command line, even a rejected one, produces exactly one `CommandDone` event, which all clients receive.
 - A slow command (`put`, `reset`, a request to the leader) never delays the next one.
 """
@@ -25,10 +25,10 @@ from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, NodeId
 from cluster.faults.leases import Lease, describe_ended
+from cluster.supervisor.expectations import Expectations
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.leader_requests import LeaderRequests
 from cluster.supervisor.repetition import repeat
-from cluster.supervisor.script_commands import Expectations
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import ENDED_BY_CRASH, CommandDone, FaultBegan, FaultEnded, FreezeChanged, LabKept
 from cluster.telemetry.roster import build_roster
@@ -55,15 +55,15 @@ class CommandExecutor:
         self._resetting = False
         self._numbered_rumours = 0
 
-    def execute(self, issuer: str, request: int, text: str, observer: bool = False) -> None:
+    def execute(self, issuer: str, request: int, text: str, is_read_only: bool = False) -> None:
         """Run a command line. The result is emitted as `CommandDone`, either now or when the command finishes.
 
-        `issuer` is the name of the client that sent the command, and `request` is that client's request number.
+        `request` is the issuer's request number. If the issuer `is_read_only`, the command is rejected.
         """
         try:
             if self._lab.ending:
                 raise UsageError("the lab is shutting down")
-            if observer:
+            if is_read_only:
                 raise UsageError("observers cannot run commands")
             command = parse(text, self._lab.event_hub.view.dialect)
             pending = self._dispatch(command, issuer, text)
@@ -120,18 +120,20 @@ class CommandExecutor:
     # ---- faults -------------------------------------------------------------------------------------------------
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
-        lease = self._lab.leases.grant(fault, roster, text, issuer, now_us())
-        self._lab.faults.begin(lease)
-        return _describe_granted_lease(lease)
+        active_fault = self._lab.leases.grant(fault, roster, text, issuer, now_us())
+        self._lab.faults.begin(active_fault)
+        return _describe_new_fault(active_fault)
 
     def _start_repetition(self, every: model.Every, roster: Roster, issuer: str, text: str) -> CommandResult:
-        lease = self._lab.leases.grant(every, roster, text, issuer, now_us())
-        self._lab.faults.begin(lease)
-        self._lab.tasks.create_task(repeat(lease, self._lab.leases, self._lab.clock, self.execute))
-        return _describe_granted_lease(lease)
+        active_fault = self._lab.leases.grant(every, roster, text, issuer, now_us())
+        self._lab.faults.begin(active_fault)
+        self._lab.tasks.create_task(repeat(active_fault, self._lab.leases, self._lab.clock, self.execute))
+        return _describe_new_fault(active_fault)
 
     def _start_expectation(self, expect: model.Expect, roster: Roster, issuer: str) -> ResponseOrPending:
-        is_repeated = any(repetition_client_name(lease.id) == issuer for lease in self._lab.leases.active())
+        is_repeated = any(
+            repetition_client_name(active_fault.id) == issuer for active_fault in self._lab.leases.active()
+        )
         return self._expectations.start(expect, roster, issuer if is_repeated else "")
 
     def _pause_or_crash(
@@ -147,36 +149,41 @@ class CommandExecutor:
         down = [node for node in self._down_nodes() if node not in unstarted]
         targets = preconditions.select_stop_targets(fault, down)
         kind: type[model.Pause] | type[model.Crash] = type(fault)
-        # Grant before releasing anything, so that a rejected command changes nothing.
-        lease = self._lab.leases.grant(kind(targets=targets, for_us=fault.for_us), roster, text, issuer, now_us())
+        # Add the fault before ending any other, so that a rejected command changes nothing.
+        active_fault = self._lab.leases.grant(
+            kind(targets=targets, for_us=fault.for_us), roster, text, issuer, now_us()
+        )
         if isinstance(fault, model.Crash):
             self._lab.faults.release(model.Pause, targets, ENDED_BY_CRASH)
         for node in unstarted:
             self._lab.members.start_node(node, "started")
-        self._lab.faults.begin(lease)
-        return _describe_granted_lease(lease)
+        self._lab.faults.begin(active_fault)
+        return _describe_new_fault(active_fault)
 
     def _heal(self, unresolved: model.Heal, heal: model.Heal) -> str:
-        leases = self._lab.leases.matching(heal)
-        self._expectations.cancel_repeated(leases, everything=heal == model.Heal())
+        active_faults = self._lab.leases.matching(heal)
+        if heal == model.Heal():
+            self._expectations.cancel_all_repeated()
+        else:
+            self._expectations.cancel_repeated_by(active_faults)
         if not heal.targets and not len(self._lab.leases):
             # Verify even if there is nothing to heal: the operator wants the result.
             self._lab.workload.verify_acked_writes()
-        preconditions.check_heal(unresolved, heal, leases)
-        self._lab.faults.end_and_reconcile(leases, "healed")
-        return describe_ended(leases)
+        preconditions.check_heal(unresolved, heal, active_faults)
+        self._lab.faults.end_and_reconcile(active_faults, "healed")
+        return describe_ended(active_faults)
 
     def _undo(self, _undo: model.Undo, issuer: str) -> str:
         """Revert the issuer's newest active fault or newest `tune` command, whichever came later."""
-        lease = self._lab.leases.newest_of(issuer)
+        active_fault = self._lab.leases.newest_of(issuer)
         tuned_us = self._lab.tuner.last_tuned_us(issuer)
-        if tuned_us is not None and (lease is None or lease.began_us <= tuned_us):
+        if tuned_us is not None and (active_fault is None or active_fault.began_us <= tuned_us):
             return self._lab.tuner.undo(issuer)
-        if lease is None:
+        if active_fault is None:
             raise UsageError("nothing to undo: you have no active faults or tuning changes")
-        self._expectations.cancel_repeated((lease,))
-        self._lab.faults.end_and_reconcile((lease,), "undone")
-        return describe_ended((lease,))
+        self._expectations.cancel_repeated_by((active_fault,))
+        self._lab.faults.end_and_reconcile((active_fault,), "undone")
+        return describe_ended((active_fault,))
 
     # ---- processes and disks ------------------------------------------------------------------------------------
 
@@ -186,7 +193,7 @@ class CommandExecutor:
         self._lab.faults.release(model.Crash, down, "undone")
         self._lab.faults.reconcile(reason="requested by the operator")
         for node in down:
-            if not fleet.should_run(node):  # it exited by itself, so no crash lease restarts it
+            if not fleet.should_run(node):  # it exited by itself, so no crash fault restarts it
                 self._lab.members.start_node(node, "restarted by the operator")
         return f"restarting {', '.join(down)} from disk"
 
@@ -223,13 +230,13 @@ class CommandExecutor:
         return "lab frozen; use 'resume' to continue"
 
     def _thaw(self, _thaw: model.Thaw, issuer: str) -> str:
-        if not (self._lab.leases.frozen or self._lab.time.freeze_at):
+        if not (self._lab.leases.frozen or self._lab.time.freezes_on_new_leader):
             raise UsageError("the lab is not frozen; to resume a paused node, name it, as in 'resume n2'")
         self._lab.time.resume()
         return "lab resumed"
 
-    def _run_until_next_leader(self, command: model.RunTo, issuer: str) -> str:
-        self._lab.time.resume(freeze_at=command.event)
+    def _run_until_next_leader(self, _run_to: model.RunTo, issuer: str) -> str:
+        self._lab.time.resume(freezes_on_new_leader=True)
         return "the lab will freeze when the next leader is elected"
 
     def _keep_lab_running(self, _keep: model.Keep, issuer: str) -> str:
@@ -237,7 +244,7 @@ class CommandExecutor:
         self._lab.event_hub.emit(LabKept(now_us()))
         return "the lab will keep running: reattach with `faultline attach`, or stop it with `faultline attach --stop`"
 
-    def _set_message_recording(self, command: model.Messages, issuer: str) -> str:
+    def _set_tracing(self, command: model.Messages, issuer: str) -> str:
         self._lab.nodes.set_recording(on=command.on)
         return "message recording on" if command.on else "message recording off"
 
@@ -246,11 +253,11 @@ class CommandExecutor:
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 
-    async def _reset_lab(self, issuer: str) -> str:
+    async def _await_reset(self, issuer: str) -> str:
         began_us = now_us()
         try:
-            if self._lab.leases.frozen or self._lab.time.freeze_at:
-                self._lab.time.freeze_at = ""
+            if self._lab.leases.frozen or self._lab.time.freezes_on_new_leader:
+                self._lab.time.freezes_on_new_leader = False
                 self._lab.event_hub.emit(FreezeChanged(began_us, False))
             has_leader = await self._lab.reset(issuer)
         finally:
@@ -260,9 +267,9 @@ class CommandExecutor:
             raise CommandFailed(f"cluster reset, but no leader was elected within {elapsed_s:.1f} s")
         return f"cluster reset in {elapsed_s:.1f} s"
 
-    def _reset(self, _reset: model.Reset, issuer: str) -> ResponseOrPending:
+    def _begin_reset(self, _reset: model.Reset, issuer: str) -> ResponseOrPending:
         self._resetting = True
-        return self._reset_lab(issuer)
+        return self._await_reset(issuer)
 
     # ---- protocols and data -------------------------------------------------------------------------------------
 
@@ -339,7 +346,7 @@ class CommandExecutor:
             if result.outcome != "ok":
                 raise CommandFailed(f"{result.outcome}: {result.text}")
             if verb == "put":
-                self._lab.checkers.record_write(now_us())
+                self._lab.checkers.stats.notify_write_acked(now_us())
             return CommandResult(CommandOutcome.DONE, result.text, result.value)
 
         return operate()
@@ -351,16 +358,18 @@ class CommandExecutor:
         self._lab.workload.set_rate(rate)
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
-    def _change_setting(self, command: model.SetSetting, issuer: str) -> str:
+    def _set_for_next_start(self, command: model.SetSetting, issuer: str) -> str:
         self._lab.tuner.set(command.setting, command.value)
         return f"{command.setting} set to {command.value}; applies to each node when it next starts"
 
-    def _tune(self, command: model.Tune, issuer: str) -> str:
+    def _tune_running_nodes(self, command: model.Tune, issuer: str) -> str:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
 
 
-def _describe_granted_lease(lease: Lease) -> CommandResult:
-    return CommandResult(CommandOutcome.DONE, f"#{lease.id} {display_command(lease.text)}", fault=lease.id)
+def _describe_new_fault(active_fault: Lease) -> CommandResult:
+    return CommandResult(
+        CommandOutcome.DONE, f"#{active_fault.id} {display_command(active_fault.text)}", fault=active_fault.id
+    )
 
 
 _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] = {
@@ -372,8 +381,8 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] 
     model.Pace: CommandExecutor._set_pace,
     model.PaceStep: CommandExecutor._set_pace,
     model.Keep: CommandExecutor._keep_lab_running,
-    model.Messages: CommandExecutor._set_message_recording,
-    model.Reset: CommandExecutor._reset,
+    model.Messages: CommandExecutor._set_tracing,
+    model.Reset: CommandExecutor._begin_reset,
     model.Transfer: CommandExecutor._transfer_leadership,
     model.Add: CommandExecutor._add_members,
     model.Remove: CommandExecutor._remove_members,
@@ -382,6 +391,6 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] 
     model.Put: CommandExecutor._put,
     model.Get: CommandExecutor._get,
     model.Workload: CommandExecutor._set_workload_rate,
-    model.SetSetting: CommandExecutor._change_setting,
-    model.Tune: CommandExecutor._tune,
+    model.SetSetting: CommandExecutor._set_for_next_start,
+    model.Tune: CommandExecutor._tune_running_nodes,
 }

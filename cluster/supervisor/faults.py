@@ -1,10 +1,9 @@
-"""Applies a lab's fault leases to its processes and network, and expires them.
+"""Applies a lab's active faults to its processes and network, and expires them.
 
-A *lease* is the record of one active fault: its ID, targets and deadline. The *fault plan* combines all link, clock and
-disk faults, and is sent to the nodes, which apply it themselves.
+The *fault plan* combines all link, clock and disk faults, and is sent to the nodes, which apply it themselves.
 
-Invariant: after every change to the leases, `reconcile` derives the state of the processes and the fault plan from
-*all* active leases. Overlapping faults therefore need no undo logic of their own.
+Invariant: after every change to the `FaultTable`, `reconcile` derives the state of the processes and the fault plan
+from *all* active faults. Overlapping faults therefore need no undo logic of their own.
 """
 
 from __future__ import annotations
@@ -25,18 +24,18 @@ from cluster.telemetry.events import FaultBegan, FaultEnded, PlanChanged
 
 
 class FaultInjector:
-    """Makes the lab match its leases. `on_healed` is called when `end_and_reconcile` ends the last fault."""
+    """Makes the lab match its active faults. `on_healed` is called when `end_and_reconcile` ends the last fault."""
 
     def __init__(
         self,
-        leases: LeaseTable,
+        fault_table: LeaseTable,
         event_hub: EventHub,
         fleet: Fleet,
         members: Members,
         nodes: ConnectedNodes,
         on_healed: Callable[[], None],
     ) -> None:
-        self._leases = leases
+        self._fault_table = fault_table
         self._event_hub = event_hub
         self._fleet = fleet
         self._members = members
@@ -44,105 +43,111 @@ class FaultInjector:
         self._on_healed = on_healed
         self._expiry_timer: asyncio.TimerHandle | None = None
         self._plan_version = 0
-        self._crashed: set[NodeId] = set()  # restarted once no crash lease covers them
+        self._crashed: set[NodeId] = set()  # restarted once no crash fault covers them
 
-    def begin(self, lease: Lease) -> None:
-        """Report and apply a lease that was just granted."""
-        self.announce(lease)
+    def begin(self, fault: Lease) -> None:
+        """Report and apply a fault that was just added."""
+        self.announce(fault)
         self.reconcile()
 
-    def announce(self, lease: Lease, changed_us: Micros = 0) -> None:
-        """Emit `FaultBegan` for a new lease, or again for one whose deadline or targets have changed."""
+    def announce(self, fault: Lease, changed_us: Micros = 0) -> None:
+        """Emit `FaultBegan` for a new fault, or again for one whose deadline or targets have changed."""
         self._event_hub.emit(
             FaultBegan(
-                at_us=lease.began_us,
-                id=lease.id,
-                kind=lease.kind,
-                text=lease.text,
-                requested_text=lease.requested_text,
-                targets=lease.targets,
-                until_us=lease.until_us,
-                by=lease.client_name,
+                at_us=fault.began_us,
+                id=fault.id,
+                kind=fault.kind,
+                text=fault.text,
+                requested_text=fault.requested_text,
+                targets=fault.targets,
+                until_us=fault.until_us,
+                by=fault.client_name,
                 changed_us=changed_us,
             )
         )
 
-    def end(self, lease: Lease, reason: str) -> None:
-        """Remove a lease if it is still active, and report its end. The caller reconciles."""
-        if lease in self._leases.active():
-            self._leases.end(lease.id)
-        self._event_hub.emit(FaultEnded(now_us(), lease.id, reason, lease.residue))
+    def end(self, fault: Lease, reason: str) -> None:
+        """Remove a fault if it is still active, and report its end. The caller reconciles."""
+        if fault in self._fault_table.active():
+            self._fault_table.end(fault.id)
+        self._event_hub.emit(FaultEnded(now_us(), fault.id, reason, fault.residue))
 
-    def end_and_reconcile(self, leases: tuple[Lease, ...], reason: str) -> None:
-        """End the leases and apply the result. If no lease remains, call `on_healed`."""
-        for lease in leases:
-            self.end(lease, reason)
-        self.reconcile(reason=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {reason}")
-        if leases and not len(self._leases):
+    def end_and_reconcile(self, faults: tuple[Lease, ...], reason: str) -> None:
+        """End the faults and apply the result. If no fault remains, call `on_healed`."""
+        for fault in faults:
+            self.end(fault, reason)
+        self.reconcile(reason=f"fault {', '.join(f'#{fault.id}' for fault in faults)} {reason}")
+        if faults and not len(self._fault_table):
             self._on_healed()
 
     def release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str) -> None:
-        """End the pauses or crashes (`kind`) of these nodes only. A lease ends once it has no targets left.
+        """End the pauses or crashes (`kind`) of these nodes only. A fault ends once it has no targets left.
 
         The caller must then call `reconcile`.
         """
-        ended, narrowed = self._leases.release(kind, nodes)
-        for lease in ended:
-            self.end(lease, reason)
-        for lease in narrowed:
-            self.announce(lease, now_us())
+        ended, narrowed = self._fault_table.release(kind, nodes)
+        for fault in ended:
+            self.end(fault, reason)
+        for fault in narrowed:
+            self.announce(fault, now_us())
 
     def clear(self, reason: str) -> None:
-        """End every lease without restarting or resuming any process. The caller takes over the processes."""
-        for lease in self._leases.active():
-            self.end(lease, reason)
+        """End every fault without restarting or resuming any process. The caller takes over the processes."""
+        for fault in self._fault_table.active():
+            self.end(fault, reason)
         self._crashed.clear()
 
     def reconcile(self, reason: str = "") -> None:
-        """Pause, kill and restart processes as the leases require, publish a changed plan and schedule the next expiry.
+        """Pause, kill and restart processes as the faults require, publish a changed plan and schedule the next expiry.
 
         `reason` is reported as the reason for the resulting process changes.
         """
-        leases = self._leases
+        fault_table = self._fault_table
         for node in self._members.nodes:
-            if leases.is_crashed(node):
+            if fault_table.is_crashed(node):
                 self._crash(node)
                 continue
             if not self._fleet.should_run(node) and node in self._crashed:
                 self._crashed.discard(node)
                 self._members.start_node(node, f"restarted: {reason}" if reason else "restarted")
-            self._fleet.set_paused(node, leases.frozen or leases.is_paused(node), reason or self._pause_reason(node))
+            self._fleet.set_paused(
+                node, fault_table.frozen or fault_table.is_paused(node), reason or self._pause_reason(node)
+            )
         for client in self._fleet.clients:
-            self._fleet.set_paused(client, leases.frozen, "freeze")
-        if leases.plan().version != self._plan_version:
+            self._fleet.set_paused(client, fault_table.frozen, "freeze")
+        if fault_table.plan().version != self._plan_version:
             self.publish_plan()
         self.schedule_expiry()
 
     def _crash(self, node: NodeId) -> None:
-        fault_id = next(lease.id for lease in self._leases.active() if lease.kind == "crash" and node in lease.targets)
+        fault_id = next(
+            fault.id for fault in self._fault_table.active() if fault.kind == "crash" and node in fault.targets
+        )
         if self._fleet.should_run(node):
             self._fleet.set_running(node, False, f"crash #{fault_id}")
         # Kill before unpausing, so that a stopped process never runs again. Its successor starts unpaused.
-        self._fleet.set_paused(node, self._leases.frozen, f"crash #{fault_id}")
+        self._fleet.set_paused(node, self._fault_table.frozen, f"crash #{fault_id}")
         self._crashed.add(node)
 
     def _pause_reason(self, node: NodeId) -> str:
-        pauses = [f"#{lease.id}" for lease in self._leases.active() if lease.kind == "pause" and node in lease.targets]
+        pauses = [
+            f"#{fault.id}" for fault in self._fault_table.active() if fault.kind == "pause" and node in fault.targets
+        ]
         if pauses:
             return f"SIGSTOP (pause {', '.join(pauses)})"
-        return "freeze" if self._leases.frozen else "SIGCONT"
+        return "freeze" if self._fault_table.frozen else "SIGCONT"
 
     def publish_plan(self) -> None:
         """Send the current fault plan to the nodes and emit `PlanChanged`."""
-        plan = self._leases.plan()
+        plan = self._fault_table.plan()
         self._plan_version = plan.version
         self._nodes.set_plan(plan)
         self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members.ports)))
 
     def schedule_expiry(self) -> None:
-        """Set the timer for the earliest lease deadline."""
+        """Set the timer for the earliest fault deadline."""
         self.cancel_expiry()
-        deadline_us = self._leases.next_deadline()
+        deadline_us = self._fault_table.next_deadline()
         if deadline_us is not None:
             wait_s = max(0, deadline_us - now_us()) / SECOND
             self._expiry_timer = asyncio.get_running_loop().call_later(wait_s, self._expire)
@@ -153,7 +158,7 @@ class FaultInjector:
             self._expiry_timer = None
 
     def _expire(self) -> None:
-        due = self._leases.expired(now_us())
+        due = self._fault_table.expired(now_us())
         if due:
             self.end_and_reconcile(due, "expired")
         else:

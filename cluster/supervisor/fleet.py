@@ -16,6 +16,7 @@ import signal
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
@@ -25,8 +26,17 @@ from cluster.processes.zygote import Continued, Exited, Refused, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged, UnexpectedExit
 
-# Builds the launch parameters for a process's next start: epoch (start number) -> (entry point, payload, log file).
-LaunchBuilder = Callable[[int], tuple[str, bytes, Path]]
+
+class Launch(NamedTuple):
+    """The parameters with which a process is started."""
+
+    entry_point: str  # "module:function"
+    payload: bytes  # the encoded argument of that function
+    log_path: Path
+
+
+# Builds the `Launch` of a process's next start. The argument is the epoch, which increases with each start.
+LaunchBuilder = Callable[[int], Launch]
 
 
 @dataclass(slots=True)

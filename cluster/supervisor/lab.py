@@ -1,9 +1,7 @@
-"""Assembles the parts of one lab, and implements the operations that span them: open, add a node, wipe and reset.
+"""Assembles one lab (a cluster of real processes), and implements the operations that span its components.
 
-A *lab* is a cluster of real processes. Its *parts* are objects that each manage one concern, such as the processes,
-the faults or the workload. They publish events through the *event hub*.
-
-Each part receives its collaborators in its constructor and has no reference to the `Lab`.
+Each component manages one concern, such as the processes, the faults or the workload, and publishes events through the
+`EventHub`. It receives its collaborators in its constructor, and has no reference to the `Lab`.
 """
 
 from __future__ import annotations
@@ -20,7 +18,8 @@ from cluster.core.types import SECOND, NodeId
 from cluster.faults.leases import LeaseTable
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Report
-from cluster.supervisor.checkers import LiveCheckers
+from cluster.supervisor.built_in_checkers import BuiltInCheckers
+from cluster.supervisor.checkers import Checkers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.committed import CommittedProgress
 from cluster.supervisor.event_hub import EventHub
@@ -39,17 +38,15 @@ from cluster.telemetry.specs import LabSpec
 
 
 class Lab:
-    """The parts of a live lab. It injects no fault by itself: `CommandExecutor` drives it.
+    """The components of a live lab. It injects no fault by itself: `CommandExecutor` drives it.
 
     Args:
-        location: The lab's paths, ports and secret on this machine.
         children: Starts and stops the lab's processes.
         record_history: Receives each line of the history of client operations.
 
     Attributes:
-        members_type, workload_type: The classes of two parts, which a subclass can replace.
-        kept: Whether the lab keeps running after the last operator detaches.
-        ending: Whether shutdown has begun.
+        launcher_type, workload_type: The classes of two components, which a subclass can replace.
+        keeps_running: Whether the lab outlives the last attached client that may send commands.
     """
 
     members_type: ClassVar[type[Members]] = Members
@@ -76,7 +73,7 @@ class Lab:
         self._committed = CommittedProgress(Path(location.nodes_dir))
         self.fleet = Fleet(children, event_hub, location.first_epoch)
         self.checkers = checkers = self._create_checkers(record_history)
-        self.nodes = ConnectedNodes(self.clock, recording=spec.turns)
+        self.nodes = ConnectedNodes(self.clock, tracing=spec.turns)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
         self.members = self.members_type(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
         self.tuner = Tuner(self.members, self.nodes, event_hub)
@@ -86,8 +83,8 @@ class Lab:
         )
         self.time = TimeControl(self.clock, self.leases, event_hub, self.faults, self.nodes, self.clients)
 
-    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> LiveCheckers:
-        return LiveCheckers(self.event_hub.emit, record_history, self.clock)
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> Checkers:
+        return BuiltInCheckers(self.event_hub.emit, record_history, self.clock)
 
     def _build_opened_event(self) -> LabOpened:
         return build_lab_opened(
@@ -97,8 +94,8 @@ class Lab:
             voters=self.members.voters,
             policy=self.members.policy,
             profile=self._spec.profile,
-            committed=self._committed.previous.index,
-            committed_term=self._committed.previous.term,
+            previous_commit_index=self._committed.previous.index,
+            previous_commit_term=self._committed.previous.term,
         )
 
     def announce(self) -> None:
@@ -109,7 +106,10 @@ class Lab:
         self.faults.publish_plan()
 
     def open(self) -> None:
-        """Call `announce` and start the Raft voters. `cluster.supervisor.startup.complete` starts the rest later."""
+        """Emit the initial state and start the Raft voters.
+
+        `cluster.supervisor.startup.complete` then starts the other nodes and the workload.
+        """
         self.announce()
         for node in self.members.voters:
             self.members.start_node(node, "started")
@@ -119,7 +119,7 @@ class Lab:
         self.fleet.handle_report(report)
 
     def handle_event(self, event: Event) -> None:
-        """Pass an event from the hub to the parts that react to events."""
+        """Pass an event from the hub to the components that react to events."""
         self._committed.handle_event(event)
         if isinstance(event, MembershipReported):
             self.members.announce()  # workload clients follow the current voters
@@ -143,6 +143,7 @@ class Lab:
 
         `issuer` is the name of the client that requested the reset. Return whether a leader was elected in time.
         """
+        assert isinstance(self.checkers, BuiltInCheckers), "other labs reject the `reset` command"
         self.time.resume_clock()
         self.faults.clear("healed")
         processes = (*self.fleet.nodes, *self.fleet.clients)
@@ -171,6 +172,6 @@ class Lab:
         self.faults.cancel_expiry()
 
     def save_committed(self) -> None:
-        """Save the commit index for the next lab that uses this data directory. Do nothing if it is temporary."""
+        """Save the commit index in a persistent data directory, so that the next lab there can detect lost entries."""
         if self._spec.data_dir:
             self._committed.save()

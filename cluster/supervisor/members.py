@@ -1,7 +1,7 @@
 """Configures the nodes and workload clients of a lab: their addresses, launch parameters and data directories.
 
-A *lab* is a local cluster. This module decides how each process is launched. The lab's *fleet* (`Fleet`) starts
-and signals the processes, and calls back for new launch parameters at each start.
+This module decides how each process is launched. The lab's `Fleet` starts and signals the processes, and calls back for
+a new `Launch` at each start.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from cluster.processes import ports
 from cluster.supervisor import data_dir
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.fleet import Fleet
+from cluster.supervisor.fleet import Fleet, Launch
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
 from cluster.telemetry.control import MembersChanged
@@ -30,13 +30,13 @@ from cluster.telemetry.specs import LabSpec, NodeSpec, WorkloadSpec
 
 
 class LabLocation(msgspec.Struct, frozen=True):
-    """The paths, ports and secret that a lab uses on this machine.
+    """The paths, ports and secret that a lab has allocated on this machine.
 
     Attributes:
         run: The name of the run directory.
         secret: The key with which the lab's processes authenticate each other.
-        first_epoch: Each start of a process has a number, its epoch. This lab counts from `first_epoch`, which is
-            higher than any epoch of an earlier lab on the same data directory.
+        first_epoch: The number from which process starts are counted. It is higher than that of any start in an earlier
+            lab on the same data directory.
         clock_path: The file that shares the lab's clock with other processes. Empty if only this process needs it.
         server_ports: The free ports for real servers, such as etcd, and their proxies.
     """
@@ -57,8 +57,7 @@ class Members:
 
     Args:
         spec: The lab's options.
-        leases: The active faults, which a starting node must apply.
-        nodes, clients: The connections to the running nodes and workload clients.
+        fault_table: The active faults, which a starting node must apply.
 
     Attributes:
         ports: The port of every node in the lab, including nodes outside the Raft membership.
@@ -72,18 +71,18 @@ class Members:
         location: LabLocation,
         event_hub: EventHub,
         fleet: Fleet,
-        leases: LeaseTable,
-        nodes: ConnectedNodes,
-        clients: WorkloadClients,
+        fault_table: LeaseTable,
+        connected_nodes: ConnectedNodes,
+        connected_clients: WorkloadClients,
     ) -> None:
         assert spec.seed is not None, "the seed is chosen before the lab is created"
         self._spec = spec
         self._location = location
         self._event_hub = event_hub
         self._fleet = fleet
-        self._leases = leases
-        self._nodes = nodes
-        self._clients = clients
+        self._fault_table = fault_table
+        self._connected_nodes = connected_nodes
+        self._connected_clients = connected_clients
         self.seed = spec.seed
         self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), location.ports, strict=True))
         self.voters = voters_of(spec)
@@ -127,8 +126,8 @@ class Members:
         """Send the current addresses and voters to the nodes and workload clients."""
         lab = self._event_hub.view.lab
         members = MembersChanged(dict(self.ports), lab.voters if lab is not None else self.voters)
-        self._nodes.set_members(members)
-        self._clients.set_members(members)
+        self._connected_nodes.set_members(members)
+        self._connected_clients.set_members(members)
 
     def erase_data(self, node: NodeId) -> None:
         """Delete everything that a node has stored. The node must be down."""
@@ -139,8 +138,7 @@ class Members:
     def _data_dir(self, node: NodeId) -> Path:
         return Path(self._location.nodes_dir) / node
 
-    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
-        """Return a node's launch parameters: its entry point, its encoded `NodeSpec` and its log file."""
+    def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
         spec = NodeSpec(
             node=node,
             epoch=epoch,
@@ -152,19 +150,19 @@ class Members:
             control_path=self._location.socket_path,
             seed=self.seed * 1_000_003 + int(node[1:]) * 1_009 + epoch,
             state_interval_us=state_interval_us(self._spec),
-            plan=self._leases.plan(),
+            plan=self._fault_table.plan(),
             clock_path=self._location.clock_path,
-            turns=self._nodes.recording,
+            turns=self._connected_nodes.tracing,
             reports_heartbeats=True,
         )
-        return self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{node}.log")
+        return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{node}.log"))
 
     def _policy_for(self, node: NodeId) -> Policy:
         if self._spec.policy is not None or node not in self.voters:
             return self.policy
         return with_quick_first_election(self.policy, (self.voters.index(node) - self.seed) % len(self.voters))
 
-    def _build_client_launch(self, client: str, epoch: int) -> tuple[str, bytes, Path]:
+    def _build_client_launch(self, client: str, epoch: int) -> Launch:
         spec = WorkloadSpec(
             client=client,
             members=self.ports,
@@ -178,4 +176,6 @@ class Members:
             policy=self.policy.client,
             clock_path=self._location.clock_path,
         )
-        return self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{client}.log")
+        return Launch(
+            self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{client}.log")
+        )

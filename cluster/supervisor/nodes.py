@@ -1,10 +1,7 @@
 """The supervisor's connections to its nodes, which carry commands and control state to them and telemetry back.
 
-The *control state* consists of:
-- The *fault plan*: the active link, clock and disk faults.
-- The *policies*: the settings of Raft, gossip and the failure detector.
-- The cluster membership.
-- The breakpoints, and whether *recording* is on. A recording node sends each input that it handles to the debugger.
+The *control state* is the fault plan (the active link, clock and disk faults), the protocol policies, the nodes'
+addresses, the breakpoints, and whether the nodes trace their inputs for the debugger.
 
 Invariants:
 - A node that connects late receives the current control state.
@@ -18,7 +15,7 @@ import asyncio
 from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock
-from cluster.commands.tuning import TUNABLE_SETTINGS
+from cluster.commands.tuning import TUNABLE_ATTRIBUTES
 from cluster.core.errors import ProtocolError
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.types import SECOND, NodeId
@@ -116,19 +113,15 @@ class NodeConnection:
 
 
 class ConnectedNodes:
-    """The connected nodes by name. Each `set_*` method also applies to nodes that connect later.
+    """The connected nodes by name, and the control state for those that connect later."""
 
-    Attributes:
-        recording: Whether recording is on. The nodes then send `TraceBatch` messages.
-    """
-
-    def __init__(self, clock: LabClock, *, recording: bool = False) -> None:
+    def __init__(self, clock: LabClock, *, tracing: bool = False) -> None:
         self._clock = clock
-        self.recording = recording
+        self.tracing = tracing
         self._connections: dict[NodeId, NodeConnection] = {}
         self._plan = FaultPlan()
         self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
-        self._start_policy: Policy | None = None  # None until the first `tune` or `set`
+        self._tuning_on_connect: Policy | None = None  # None until the first `tune` or `set`
         self._members: MembersChanged | None = None  # None until the membership changes
         self._breakpoints = SetBreakpoints(())
         self._at_breakpoint: list[NodeConnection] = []
@@ -143,9 +136,9 @@ class ConnectedNodes:
         node.set_plan(self._plan)
         if self._raft_policy is not None:
             node.send(SetPolicy(self._raft_policy))
-        if (policy := self._start_policy) is not None:
-            node.send(SetTuning(policy.gossip, policy.detect, TUNABLE_SETTINGS))
-        node.send(SetTracing(self.recording))
+        if (policy := self._tuning_on_connect) is not None:
+            node.send(SetTuning(policy.gossip, policy.detect, TUNABLE_ATTRIBUTES))
+        node.send(SetTracing(self.tracing))
         node.send(self._breakpoints)
         if self._members is not None:
             node.send(self._members)
@@ -173,17 +166,14 @@ class ConnectedNodes:
         self._raft_policy = raft
         self._broadcast(SetPolicy(raft))
 
-    def tune(self, policy: Policy, settings: tuple[str, ...]) -> None:
-        """Change the named gossip and failure detector `settings` to their values in `policy`.
-
-        Only the nodes that are connected now are affected. Use `set_start_policy` for nodes that connect later.
-        """
-        self._broadcast(SetTuning(policy.gossip, policy.detect, settings))
+    def tune(self, policy: Policy, attributes: tuple[str, ...]) -> None:
+        """Change the named gossip and detector `attributes` of the connected nodes to their values in `policy`."""
+        self._broadcast(SetTuning(policy.gossip, policy.detect, attributes))
 
     def set_start_policy(self, policy: Policy) -> None:
         """Set the gossip and failure detector settings that each node receives when it connects."""
         # A node that was launched before a `tune` command and connects after it would otherwise miss the change.
-        self._start_policy = policy
+        self._tuning_on_connect = policy
 
     def set_members(self, members: MembersChanged) -> None:
         """Store the members' addresses and the voters. Send them to connected nodes only if the addresses changed."""
@@ -193,15 +183,15 @@ class ConnectedNodes:
             self._broadcast(members)
 
     def set_recording(self, *, on: bool) -> None:
-        self.recording = on
+        self.tracing = on
         self._broadcast(SetTracing(on))
 
     # ---- breakpoints --------------------------------------------------------------------------------------------
 
     def set_breakpoints(self, patterns: tuple[str, ...]) -> None:
-        """Replace the breakpoints, and turn recording on if there are any."""
+        """Replace the breakpoints, and turn tracing on if there are any."""
         self._breakpoints = SetBreakpoints(patterns, self._breakpoints.version + 1)
-        if patterns and not self.recording:
+        if patterns and not self.tracing:
             self.set_recording(on=True)
         self._broadcast(self._breakpoints)
 
@@ -216,17 +206,17 @@ class ConnectedNodes:
         self._at_breakpoint.append(node)
         return True
 
-    def continue_from_breakpoints(self, drop_at: tuple[NodeId, ...]) -> None:
+    def continue_from_breakpoints(self, nodes_dropping_message: tuple[NodeId, ...]) -> None:
         """Continue the nodes that have reported a breakpoint hit.
 
-        Each node in `drop_at` discards the message at which it stopped.
+        Each node in `nodes_dropping_message` discards the message at which it stopped.
         """
         # A hit freezes the whole lab, which can stop a second node before it reports a hit of its own. That node is
         # not in this list. It sends its report when the lab resumes, and the lab then freezes again.
         stopped = self._at_breakpoint
         self._at_breakpoint = []
         for node in stopped:
-            node.send(ResumeNodes(drop_at))
+            node.send(ResumeNodes(nodes_dropping_message))
 
     # ---- commands -----------------------------------------------------------------------------------------------
 

@@ -21,14 +21,10 @@ def build_lab_opened(
     voters: tuple[NodeId, ...],
     policy: Policy,
     profile: str = "",
-    committed: int = 0,
-    committed_term: int = 0,
+    previous_commit_index: int = 0,
+    previous_commit_term: int = 0,
 ) -> LabOpened:
-    """Build the first event of a lab.
-
-    `committed` and `committed_term` are the index and term of the newest entry that the previous lab on the same data
-    directory committed, or 0.
-    """
+    """Build the event. The previous commit is that of the last lab on the same data directory, or 0."""
     return LabOpened(
         at_us=now_us(),
         run=run,
@@ -46,7 +42,7 @@ def build_lab_opened(
         started_wall_s=time.time(),
         version=__version__,
         injected_bugs=bugs_in(policy),
-        committed=committed,
-        committed_term=committed_term,
+        committed=previous_commit_index,
+        committed_term=previous_commit_term,
         tuning=Tuning.from_policy(policy),
     )

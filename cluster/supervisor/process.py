@@ -39,7 +39,7 @@ from cluster.session.journal import HistoryFile, Journal
 from cluster.session.startup import STARTUP_RESPONSE, read_spec
 from cluster.supervisor import data_dir, startup
 from cluster.supervisor.attach import LabAttachServer
-from cluster.supervisor.checkers import all_sockets_read
+from cluster.supervisor.checkers import drain_sockets
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.debugging import DebugRelay, handle_debug_request
 from cluster.supervisor.event_hub import EventHub
@@ -373,10 +373,10 @@ async def _run_periodic_work(lab: Lab, output_files: _OutputFiles, attach_server
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
         lab.event_hub.emit(Heartbeat(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
-        read_us = await all_sockets_read()
-        lab.checkers.tick(now_us(), read_us)
+        drained_us = await drain_sockets()
+        lab.checkers.tick(now_us(), drained_us)
         if tick % 2 == 0:
-            lab.event_hub.emit(lab.checkers.take_op_counts(now_us()))
+            lab.event_hub.emit(lab.checkers.stats.take_counts(now_us()))
         output_files.flush()
         lab.save_committed()
         if attach_server.has_had_operator:  # before that, no operator would see the event

@@ -22,7 +22,7 @@ from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interv
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 
 DEFAULT_NODES = 5
-OWN_CLIENTS_MAX = 1_000
+USER_NODE_CLIENTS_MAX = 1_000
 _LARGE_LAB_GOSSIP_INTERVAL_MIN_US: Micros = 250 * MS  # for more than 20 nodes
 
 PROFILES: dict[str, Policy] = {
@@ -69,7 +69,7 @@ def check_spec(spec: LabSpec) -> None:
         raise UsageError(f"unknown profile {spec.profile!r}{did_you_mean(spec.profile, PROFILES)}")
     if not 0 <= spec.workload_rate <= 100_000:
         raise UsageError(f"the workload rate must be 0 to 100000 operations per second, not {spec.workload_rate:g}")
-    clients_max = 32 if spec.own is None else OWN_CLIENTS_MAX
+    clients_max = 32 if spec.own is None else USER_NODE_CLIENTS_MAX
     if not 1 <= spec.clients <= clients_max:
         raise UsageError(f"the workload must have 1 to {clients_max} clients, not {spec.clients}")
     check_bug_names(spec.injected_bugs)

@@ -6,7 +6,7 @@ the lab is frozen.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
@@ -15,17 +15,20 @@ from cluster.faults.leases import Lease, LeaseTable
 from cluster.telemetry.script.results import repetition_client_name
 
 
-async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
-    """Submit the command of an `every` at its interval, until its lease ends.
+class ExecuteCommand(Protocol):
+    """Runs a command line on behalf of the client `issuer`, as `CommandExecutor.execute` does."""
 
-    `submit` takes a client name, a request number and the command line.
-    """
-    assert isinstance(lease.command, Every), "nothing else repeats"
-    text = lease.command.command.canonical()
-    every_us = lease.command.every_us
+    def __call__(self, issuer: str, request: int, text: str) -> None: ...
+
+
+async def repeat(every: Lease, fault_table: LeaseTable, clock: LabClock, execute: ExecuteCommand) -> None:
+    """Execute the command of an `every` at its interval, for as long as the `every` is active."""
+    assert isinstance(every.command, Every), "nothing else repeats"
+    text = every.command.command.canonical()
+    every_us = every.command.every_us
     due_us = clock.now(now_us())
-    while lease.id in leases:
-        if not leases.frozen:
-            submit(repetition_client_name(lease.id), 0, text)
+    while every.id in fault_table:
+        if not fault_table.frozen:
+            execute(repetition_client_name(every.id), 0, text)
         due_us = max(due_us + every_us, clock.now(now_us()))  # repetitions missed during a stall are skipped
         await clock.sleep(due_us - clock.now(now_us()))

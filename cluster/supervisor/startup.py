@@ -1,4 +1,4 @@
-"""Completes a lab's startup after `Lab.open` has started the voters.
+"""Completes a lab's startup after `Lab.start_voters`.
 
 The remaining stages start the non-voting nodes and the workload, and send a rumour (a value that demonstrates gossip).
 """

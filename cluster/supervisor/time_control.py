@@ -1,8 +1,4 @@
-"""Freezes, resumes and slows down a whole lab: its clock, its processes and the end times of its faults.
-
-In a *frozen* lab, the clock and the processes are stopped. A lab can also freeze at a *breakpoint*, which stops a node
-just before it handles a message that the user is waiting for.
-"""
+"""Freezes, resumes and slows down a whole lab: its clock, its processes and the end times of its faults."""
 
 from __future__ import annotations
 
@@ -15,87 +11,77 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.telemetry.events import Event, FreezeChanged, RoleReported
+from cluster.telemetry.supervisor_events import ON_NEW_LEADER
 
 
 class TimeControl:
-    """Controls *lab time*, the shared clock on which nodes and clients measure all durations.
-
-    Args:
-        leases: The active faults, with the time at which each ends.
-
-    Attributes:
-        freeze_at: The event at which the lab freezes next, or "" for none. The only such event is "role leader", the
-            election of a leader.
-    """
+    """Controls *lab time*, the shared clock on which nodes and clients measure all durations."""
 
     def __init__(
         self,
         clock: LabClockWriter,
-        leases: LeaseTable,
+        fault_table: LeaseTable,
         event_hub: EventHub,
-        faults: FaultInjector,
+        injector: FaultInjector,
         nodes: ConnectedNodes,
         clients: WorkloadClients,
     ) -> None:
         self._clock = clock
-        self._leases = leases
+        self._fault_table = fault_table
         self._event_hub = event_hub
-        self._faults = faults
+        self._injector = injector
         self._nodes = nodes
         self._clients = clients
-        self.freeze_at = ""
-        self._drop_at: tuple[NodeId, ...] = ()
+        self.freezes_on_new_leader = False
+        self._nodes_dropping_message: tuple[NodeId, ...] = ()
 
     def freeze(self) -> None:
         """Stop the lab clock and then all processes, so that they see no time pass when they resume."""
-        self.freeze_at = ""
+        self.freezes_on_new_leader = False
         at_us = now_us()
         self._clock.set_speed(0, at_us)
-        self._leases.freeze(at_us)
-        self._faults.reconcile(reason="freeze")
+        self._fault_table.freeze(at_us)
+        self._injector.reconcile(reason="freeze")
         self._event_hub.emit(FreezeChanged(at_us, True))
 
     def ensure_frozen(self) -> None:
         """Freeze the lab unless it is already frozen."""
-        if not self._leases.frozen:
+        if not self._fault_table.frozen:
             self.freeze()
 
     def handle_event(self, event: Event) -> None:
-        """Freeze the lab if `freeze_at` is set and the event reports a new leader."""
-        if self.freeze_at and isinstance(event, RoleReported) and event.role == Role.LEADER:
+        """Freeze the lab if `freezes_on_new_leader` is set and the event reports a new leader."""
+        if self.freezes_on_new_leader and isinstance(event, RoleReported) and event.role == Role.LEADER:
             self.freeze()
 
-    def resume(self, freeze_at: str = "") -> None:
-        """Resume the clock, and every process that is not paused by a fault.
-
-        `freeze_at` is the event at which to freeze again, as in the attribute of that name.
-        """
-        self.freeze_at = freeze_at
-        if self._leases.frozen:
+    def resume(self, *, freezes_on_new_leader: bool = False) -> None:
+        """Resume the clock, and every process that is not paused by a fault."""
+        self.freezes_on_new_leader = freezes_on_new_leader
+        if self._fault_table.frozen:
             self.resume_clock()
-            self._faults.reconcile(reason="thaw")
-            self._nodes.continue_from_breakpoints(self._drop_at)
-            self._drop_at = ()
-        self._event_hub.emit(FreezeChanged(now_us(), False, freeze_at))
+            self._injector.reconcile(reason="thaw")
+            self._nodes.continue_from_breakpoints(self._nodes_dropping_message)
+            self._nodes_dropping_message = ()
+        self._event_hub.emit(FreezeChanged(now_us(), False, ON_NEW_LEADER if freezes_on_new_leader else ""))
 
-    def resume_dropping(self, nodes: tuple[NodeId, ...]) -> None:
-        """Resume the lab. Each of `nodes` is at a breakpoint, and drops its message instead of handling it."""
-        self._drop_at = nodes
+    def resume_from_breakpoints(self, nodes_dropping_message: tuple[NodeId, ...]) -> None:
+        """Resume a lab that froze at a breakpoint. The given nodes drop the message that they stopped at."""
+        self._nodes_dropping_message = nodes_dropping_message
         self.resume()
 
     def resume_clock(self) -> None:
         """Resume only the clock, not the processes. The faults' end times move by the length of the freeze."""
         at_us = now_us()
-        self._clock.set_speed(round(self._leases.pace * REAL_TIME_SPEED), at_us)
-        for lease in self._leases.thaw(at_us):
-            self._faults.announce(lease)
+        self._clock.set_speed(round(self._fault_table.pace * REAL_TIME_SPEED), at_us)
+        for fault in self._fault_table.thaw(at_us):
+            self._injector.announce(fault)
 
     def set_pace(self, pace: float) -> None:
         """Set the speed of lab time for all processes. A `pace` of 1.0 is real time."""
         at_us = now_us()
-        if not self._leases.frozen:
+        if not self._fault_table.frozen:
             self._clock.set_speed(round(pace * REAL_TIME_SPEED), at_us)
-        for lease in self._leases.set_pace(pace, at_us):
-            self._faults.announce(lease)
-        self._faults.reconcile()  # sends the active faults again, which makes the nodes reschedule their timers
+        for fault in self._fault_table.set_pace(pace, at_us):
+            self._injector.announce(fault)
+        self._injector.reconcile()  # sends the active faults again, which makes the nodes reschedule their timers
         self._clients.set_rate(self._clients.rate_per_client)

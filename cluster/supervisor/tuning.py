@@ -16,7 +16,13 @@ import msgspec
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import with_setting
 from cluster.commands.tunable_parameters import TUNABLE_FIELDS
-from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, settings_changed_by, with_tuning
+from cluster.commands.tuning import (
+    Tuning,
+    TuningChange,
+    attributes_changed_by,
+    check_interval_fits_timeout,
+    with_tuning,
+)
 from cluster.core.policy import Policy
 from cluster.core.types import Micros
 from cluster.supervisor.event_hub import EventHub
@@ -124,7 +130,7 @@ class Tuner:
         self._running = running
         self._members.policy = start
         self._nodes.set_start_policy(start)
-        self._nodes.tune(running, settings_changed_by(changes))
+        self._nodes.tune(running, attributes_changed_by(changes))
         after = Tuning.from_policy(running)
         self._event_hub.emit(TuningChanged(now_us(), after, cause, issuer, changes))
         return before.describe_change(after)

@@ -6,7 +6,8 @@ import asyncio
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.supervisor.checkers import LiveCheckers
+from cluster.supervisor.built_in_checkers import BuiltInCheckers
+from cluster.supervisor.checkers import Checkers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
@@ -30,7 +31,7 @@ class Workload:
         event_hub: EventHub,
         fleet: Fleet,
         clients: WorkloadClients,
-        checkers: LiveCheckers,
+        checkers: Checkers,
         tasks: asyncio.TaskGroup,
     ) -> None:
         self.rate = rate
@@ -47,7 +48,7 @@ class Workload:
         self.enabled = rate > 0
         if rate > 0:
             self.rate = rate
-        self._checkers.rate = round(rate)
+        self._checkers.stats.target_rate = round(rate)
         self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
 
     def verify_acked_writes(self) -> None:
@@ -63,6 +64,7 @@ class Workload:
 
         First wait until the lab is not frozen and has a leader.
         """
+        assert isinstance(self._checkers, BuiltInCheckers), "other labs override `verify_acked_writes`"
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_TIMEOUT_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
         if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US):

@@ -1,11 +1,10 @@
-"""The control protocol between the supervisor and its nodes, workload clients and attached clients.
+"""The control protocol: the messages between a lab's supervisor and the processes that connect to it.
 
-A *workload client* is a process that generates load. An *attached client* is a dashboard or CLI process, and is called
-a "seat" on the wire. An *operator* is an attached client that may send commands.
+Three kinds of process connect: nodes, *workload clients*, which generate load, and *attached clients*, such as the
+dashboard. Each has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in
+both directions. The first frame must be `Hello`.
 
-Each party has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in both
-directions. The first frame must be `Hello`. The module also defines the startup configuration of each process:
-`LabSpec`, `NodeSpec` and `WorkloadSpec`.
+The `tag` of each message is a released wire value, and does not follow renames of its class.
 """
 
 from __future__ import annotations
@@ -34,17 +33,13 @@ from cluster.telemetry.view import ClusterView
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
-    """Identifies the sender of a new connection.
+    """Identifies the sender of a new connection."""
 
-    `kind` is "node", "client" (workload) or "seat" (attached). Only nodes set `epoch` (see `NodeSpec`). An `observer`
-    is an attached client that cannot send commands. `version` is the protocol version.
-    """
-
-    kind: str
+    kind: str  # "node", "client" (a workload client) or "seat" (an attached client)
     name: str
-    epoch: int = 0
-    observer: bool = False
-    version: int = 1
+    epoch: int = 0  # a node's `NodeSpec.epoch`
+    observer: bool = False  # whether an attached client is read-only
+    version: int = 1  # of this protocol
 
 
 # ---- supervisor -> node -------------------------------------------------------------------------------------------
@@ -63,14 +58,14 @@ class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
 
 
 class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
-    """Changes the named `settings` of a running node to their values in `gossip` and `detect`."""
+    """Changes the named policy `attributes` of a running node to their values in `gossip` and `detect`."""
 
     gossip: GossipPolicy
     detect: DetectPolicy
     settings: tuple[str, ...]
 
     def apply_to(self, policy: Policy) -> Policy:
-        """Return a copy of `policy` with the named settings changed."""
+        """Return a copy of `policy` with the named attributes changed."""
         gossip = {name: value for name, value in asdict(self.gossip).items() if name in self.settings}
         detect = {name: value for name, value in asdict(self.detect).items() if name in self.settings}
         return replace(policy, gossip=replace(policy.gossip, **gossip), detect=replace(policy.detect, **detect))
@@ -94,7 +89,7 @@ class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"
 
 
 class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
-    """Resumes the nodes stopped at a breakpoint. Those in `drop_at` drop the message that they were about to handle.
+    """Resumes the nodes stopped at a breakpoint. Each handles its pending message, unless it is to drop it.
 
     Attached clients also send this message to the supervisor.
     """
@@ -103,9 +98,9 @@ class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
 
 
 class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
-    """A command for a node, such as a leadership transfer (see `cluster.core.effects.Order`).
+    """Passes an operator command, such as a leadership transfer, to a node.
 
-    If `request` is nonzero, the node responds with an `OrderResult` that carries the same number.
+    If `request` is nonzero, the node responds with a `NodeResponse` that carries the same number.
     """
 
     verb: str
@@ -132,8 +127,8 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
 class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
     """A batch of one node's debugger trace. The supervisor saves it and forwards it to subscribed clients.
 
-    `body` comes from `turn_reports.encode_turn_reports`. `missed` is the number of earlier trace records that were
-    dropped for lack of space.
+    `body` comes from `turn_reports.encode_turn_reports`. `dropped_count` is the number of earlier batches that
+    were dropped for lack of space.
     """
 
     node: NodeId
@@ -155,7 +150,7 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
 
 
 class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
-    """The response to a `NodeOrder`. `rejection` is the reason for rejecting it, or "" if it was accepted.
+    """The response to a `NodeRequest`. `rejection` is the reason for rejecting it, or "" if it was accepted.
 
     `is_temporary` is true if a retry of the rejected command may succeed.
     """
@@ -169,19 +164,19 @@ class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
 
 
 class SetRate(msgspec.Struct, frozen=True, array_like=True, tag="rate"):
-    """Sets a client's operations per second. At 0, the client stops after its pending operation."""
+    """Sets a workload client's operations per second. At 0, the client stops after its pending operation."""
 
     rate: float
 
 
 class CountAcked(msgspec.Struct, frozen=True, array_like=True, tag="count"):
-    """Requests that a client verify all its acknowledged writes and respond with `AckedCountResult`."""
+    """Requests that a workload client verify all its acknowledged writes and respond with `AckedWritesResult`."""
 
     request: int
 
 
 class AckedCountResult(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
-    """The response to `CountAcked`: how many writes were acknowledged, and how many of those are lost.
+    """The response to `VerifyAckedWrites`: how many writes were acknowledged, and how many of those are lost.
 
     If not `complete`, the cluster could not be read and `lost` is meaningless.
     """
@@ -209,7 +204,7 @@ class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
 
 
 class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
-    """The response to `RunOnce`. `outcome` is "ok" on success, and `text` describes the result for display."""
+    """The response to `RunOperation`. `outcome` is "ok" on success, and `text` describes the result for display."""
 
     request: int
     outcome: str
@@ -218,7 +213,7 @@ class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
 
 
 class History(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
-    """A client's invocations and completions, in order. They are batched for a few milliseconds at most."""
+    """A workload client's invocations and completions, in order. They are batched for a few milliseconds at most."""
 
     lines: tuple[HistoryLine, ...]
     latencies_us: tuple[Micros, ...]
@@ -248,7 +243,7 @@ class EventBatch(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
 
 
 class PauseEvents(msgspec.Struct, frozen=True, array_like=True, tag="rest"):
-    """Pauses or resumes event delivery to a client that stays attached. Resuming sends a new `Welcome`."""
+    """Pauses or resumes event delivery to an attached client. Resuming sends a new `Welcome`."""
 
     paused: bool
 
@@ -258,9 +253,10 @@ class SubscribeTrace(msgspec.Struct, frozen=True, array_like=True, tag="listen")
 
 
 class Goodbye(msgspec.Struct, frozen=True, array_like=True, tag="bye"):
-    """Detaches a client. The lab stops if `end` is set, or if the last operator detaches without `LabSpec.keep`.
+    """Detaches an attached client.
 
-    The `keep` command has the same effect as `LabSpec.keep`.
+    Even without `stops_lab`, the lab stops when the last client that may send commands detaches. `LabSpec.keep` and the
+    `keep` command prevent that.
     """
 
     end: bool = False

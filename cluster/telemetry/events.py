@@ -1,18 +1,14 @@
-"""The telemetry events that a lab's nodes and supervisor report. Screens, monitors and recordings consume them.
+"""`Event`, the union of all telemetry events. Screens, invariant monitors and recordings consume them.
 
-A *lab* is a local cluster, and its *supervisor* is the process that starts the nodes and injects faults. A *client*,
-such as the dashboard, attaches to the supervisor to receive events and send commands. A node *suspects*, or *convicts*,
-a peer when its failure detector marks that peer down. *Safety evidence* is input for the checks of Raft's invariants.
-
-Recordings store each event's msgspec tag and field order, and `faultline export` writes its name and field names, so
-none of these may change. If a class is renamed, the module `exported_names` keeps its old name. A renamed field keeps
-its old name through `msgspec.field(name=...)`.
+Events have three sources: nodes (`node_events`), the supervisor (`supervisor_events`), and the router that carries the
+traffic of user-supplied nodes (`traffic`). The first two kinds are re-exported here.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
-- A `NodeEvent` is one node's local view. A `TruthEvent` is a fact that the supervisor knows, such as a fault.
-- Periodic events may be dropped, and the drops are counted. Events that the safety checks depend on are never dropped
-  silently: their loss is reported as `TelemetryLost`.
+- Periodic events may be dropped, and the drops are counted. The loss of an event that a safety check depends on is
+  reported as `TelemetryLost`.
+- Recordings store an event's tag and field order, so neither may change. `faultline export` writes its names, so a
+  renamed class keeps its old name in `exported_names`, and a renamed field in `msgspec.field(name=...)`.
 """
 
 from __future__ import annotations

@@ -8,16 +8,21 @@ from cluster.telemetry.events import Event
 
 # By the event's tag. Any other event is exported under its class name.
 _EXPORTED_NAMES: Final = {
+    "acked": "AckedCounted",
     "complaint": "NodeComplaint",
     "enlist": "NodeEnlisted",
     "fault-ack": "FaultHeard",
     "group": "GroupChanged",
+    "kept": "LabKept",
     "light": "LightChanged",
+    "manual": "Intervened",
     "mark": "AppliedMark",
+    "plan": "PlanChanged",
     "role": "RoleTaken",
     "seat": "SeatChanged",
     "shadow": "Shadow",
     "snap": "SnapshotMade",
+    "tick": "Heartbeat",
     "verdict": "Verdict",
     "vote": "VoteGiven",
 }

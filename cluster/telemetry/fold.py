@@ -19,8 +19,7 @@ from cluster.commands import display_command
 from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
 from cluster.core.types import NodeId, Role
-from cluster.telemetry import events as e
-from cluster.telemetry import traffic as t
+from cluster.telemetry import events, traffic
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -28,13 +27,22 @@ from cluster.telemetry.durations import format_duration, humanize_durations
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
-from cluster.telemetry.log_lines import LogLine, display_end_reason
+from cluster.telemetry.log_lines import (
+    KIND_AUDIT,
+    KIND_CHECK,
+    KIND_ERROR,
+    KIND_FREEZE,
+    KIND_MEMBERS,
+    KIND_RUMOUR,
+    LogLine,
+    display_end_reason,
+)
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
+from cluster.telemetry.suspicions import classify_suspicion
 from cluster.telemetry.traffic_view import fold_traffic
-from cluster.telemetry.verdicts import classify_verdict
 from cluster.telemetry.view import (
     CHECKS_MAX,
     EXITS_MAX,
@@ -49,6 +57,7 @@ from cluster.telemetry.view import (
     NodeView,
     PastFault,
     Rumour,
+    SuspicionOutcome,
     TuningPeriod,
 )
 from cluster.telemetry.violation_text import describe_check
@@ -56,7 +65,7 @@ from cluster.telemetry.violation_text import describe_check
 PAST_FAULTS_MAX = 100
 
 
-def fold(view: ClusterView, event: e.Event) -> ClusterView:
+def fold(view: ClusterView, event: events.Event) -> ClusterView:
     """Return the view after `event`."""
     if event.at_us > view.now_us:
         view = (
@@ -67,7 +76,7 @@ def fold(view: ClusterView, event: e.Event) -> ClusterView:
     return HANDLERS[type(event)](view, event)
 
 
-def fold_all(view: ClusterView, batch: Iterable[e.Event]) -> ClusterView:
+def fold_all(view: ClusterView, batch: Iterable[events.Event]) -> ClusterView:
     """Return the view after applying the events of `batch` in order."""
     for event in batch:
         view = fold(view, event)
@@ -97,7 +106,11 @@ def _add_log_line(
     public_text: str = "",
     node_text: str = "",
 ) -> ClusterView:
-    """Append a line to the view's event log. The arguments are the fields of `LogLine`."""
+    """Append a `LogLine` to the view's event log.
+
+    `public_text` is `text` without PIDs and user names, and `node_text` is `text` without what the node cannot know.
+    Omit either if it would equal `text`.
+    """
     public_text = public_text and truncate_line(humanize_durations(public_text))
     node_text = node_text and truncate_line(humanize_durations(node_text))
     line = LogLine(
@@ -109,14 +122,14 @@ def _add_log_line(
 # ---- the lab and its processes ------------------------------------------------------------------------------------
 
 
-def _on_lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
+def _on_lab_opened(view: ClusterView, event: events.LabOpened) -> ClusterView:
     nodes = {node: NodeView(node=node) for node in event.nodes}
     tunings = () if event.tuning is None else (TuningPeriod(event.at_us, event.tuning, "start"),)
     view = ClusterView(lab=event, now_us=event.at_us, nodes=nodes, sides=(event.nodes,), tunings=tunings)
     node_count = "1 node" if len(event.nodes) == 1 else f"{len(event.nodes)} nodes"
     voter_count = "1 voter" if len(event.voters) == 1 else f"{len(event.voters)} voters"
     detail = f"{node_count}, {voter_count}, quorum {event.quorum}, profile {event.profile}"
-    if event.kind == t.OWN:
+    if event.kind == traffic.OWN:
         detail = f"{node_count} of {event.program}, workload {event.workload}"
     if event.servers:
         names = ", ".join(server.name for server in event.servers)
@@ -124,7 +137,7 @@ def _on_lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
-def _on_node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
+def _on_node_added(view: ClusterView, event: events.NodeAdded) -> ClusterView:
     lab = view.lab
     if lab is None or event.node in view.nodes:
         return view
@@ -140,7 +153,7 @@ def _on_node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
     )
 
 
-def _on_process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
+def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is None:
         return view
@@ -155,7 +168,7 @@ def _on_process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterVi
         "reason": event.reason,
     }
     if event.epoch != known.epoch:
-        changes |= {"state": None, "cpu_percent": 0.0, "frozen_us": 0, "dropped_before": ()}
+        view = _replace_node(view, event.node, state=None, cpu_percent=0.0, frozen_us=0, dropped_before=())
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
         view = record_resignation(
@@ -164,18 +177,20 @@ def _on_process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterVi
             event.at_us,
             humanize_durations(event.reason),
         )
-    return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.reason, pid=event.pid or known.pid)
+    return _add_log_line(
+        view, event.at_us, event.node, _LOG_KIND_BY_PROCESS_STATE[state], event.reason, pid=event.pid or known.pid
+    )
 
 
-_PROCESS_TAGS = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DOWN"}  # state -> log line tag
-PROCESS_STATES = frozenset(_PROCESS_TAGS)
+_LOG_KIND_BY_PROCESS_STATE = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DOWN"}
+PROCESS_STATES = frozenset(_LOG_KIND_BY_PROCESS_STATE)
 
 
-def _on_unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
+def _on_unexpected_exit(view: ClusterView, event: events.UnexpectedExit) -> ClusterView:
     return replace(view, exits=(*view.exits, event)[-EXITS_MAX:])
 
 
-def _on_node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
+def _on_node_ready(view: ClusterView, event: events.NodeReady) -> ClusterView:
     if view.is_own:
         text = "passed its readiness check" if view.servers else "acknowledged init"
         return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
@@ -186,7 +201,7 @@ def _on_node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
     )
 
 
-def _on_node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
+def _on_node_state(view: ClusterView, event: events.NodeState) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is None or event.epoch < known.epoch:
         return view
@@ -202,7 +217,7 @@ def _on_node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     )
 
 
-def _without_unknown_nodes(view: ClusterView, state: e.NodeState) -> e.NodeState:
+def _without_unknown_nodes(view: ClusterView, state: events.NodeState) -> events.NodeState:
     """Remove the state's references to nodes that are not in the view. Looking those up would fail."""
     nodes = view.nodes
     if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
@@ -214,7 +229,7 @@ def _without_unknown_nodes(view: ClusterView, state: e.NodeState) -> e.NodeState
 # ---- Raft ---------------------------------------------------------------------------------------------------------
 
 
-def _on_role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
+def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterView:
     view = _update_role(view, event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
@@ -237,8 +252,8 @@ def _on_role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
     return _add_log_line(after, event.at_us, event.node, "RESIGN", text)
 
 
-def _update_role(view: ClusterView, event: e.RoleReported) -> ClusterView:
-    """Apply a role change to the node's last periodic state, so that a new leader is not shown as a follower."""
+def _update_role(view: ClusterView, event: events.RoleReported) -> ClusterView:
+    """Update the node's last `NodeState` with its new role, so that a new leader is not shown as a follower."""
     node = view.nodes.get(event.node)
     if node is None or node.state is None or event.at_us <= node.state.at_us:
         return view
@@ -255,7 +270,7 @@ def _update_role(view: ClusterView, event: e.RoleReported) -> ClusterView:
     return _replace_node(view, event.node, state=state)
 
 
-def _on_vote_reported(view: ClusterView, event: e.VoteReported) -> ClusterView:
+def _on_vote_reported(view: ClusterView, event: events.VoteReported) -> ClusterView:
     view = replace(view, votes=(*view.votes, event)[-VOTES_MAX:])
     vote_kind = "pre-vote" if event.pre else "vote"
     decision = "grants" if event.granted else "rejects"
@@ -273,13 +288,13 @@ def _has_hung_disk(view: ClusterView, node: NodeId) -> bool:
     return any(fault.kind == "disk" and node in fault.targets and "hang" in fault.text.split() for fault in faults)
 
 
-def _on_log_truncated(view: ClusterView, event: e.LogTruncated) -> ClusterView:
+def _on_log_truncated(view: ClusterView, event: events.LogTruncated) -> ClusterView:
     count = event.to_index - event.from_index + 1
     text = f"{count} uncommitted {'entry' if count == 1 else 'entries'} from index {event.from_index} overwritten"
     return _add_log_line(view, event.at_us, event.node, "TRUNC", f"{text} in term {event.term}")
 
 
-def _on_snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView:
+def _on_snapshot_saved(view: ClusterView, event: events.SnapshotSaved) -> ClusterView:
     size = f"{event.size_bytes / 1024:.0f} kB" if event.size_bytes >= 1024 else f"{event.size_bytes} bytes"
     if event.leader:
         text = f"installed snapshot from {event.leader} at index {event.index} ({size}): log too far behind"
@@ -288,7 +303,7 @@ def _on_snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView
     return _add_log_line(view, event.at_us, event.node, "SNAP", text)
 
 
-def _on_membership_reported(view: ClusterView, event: e.MembershipReported) -> ClusterView:
+def _on_membership_reported(view: ClusterView, event: events.MembershipReported) -> ClusterView:
     """Adopt the membership that the newest leader reported, even if it is not committed yet."""
     known = view.group
     lab = view.lab
@@ -310,17 +325,17 @@ def _on_membership_reported(view: ClusterView, event: e.MembershipReported) -> C
         view,
         event.at_us,
         event.node,
-        "GROUP",
+        KIND_MEMBERS,
         f"voters {membership}{'' if event.committed else ' (not yet committed)'}",
     )
 
 
-def _on_disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
+def _on_disk_stalled(view: ClusterView, event: events.DiskStalled) -> ClusterView:
     text = f"steps down: disk stalled for {format_duration(event.since_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 
 
-def _ignore_event(view: ClusterView, event: e.Event) -> ClusterView:
+def _ignore_event(view: ClusterView, event: events.Event) -> ClusterView:
     """Return the view unchanged, for an event that the screens do not show."""
     return view
 
@@ -328,13 +343,13 @@ def _ignore_event(view: ClusterView, event: e.Event) -> ClusterView:
 # ---- gossip and suspicion -----------------------------------------------------------------------------------------
 
 
-def _on_suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> ClusterView:
-    verdict = classify_verdict(view, event)
-    view = replace(view, verdicts=(*view.verdicts, verdict)[-VERDICTS_MAX:])
+def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> ClusterView:
+    suspicion = classify_suspicion(view, event)
+    view = replace(view, verdicts=(*view.verdicts, suspicion)[-VERDICTS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
     if event.convicted:
         text = f"{event.subject}, silent for {format_duration(event.silence_us)}, {phi}"
-        outcome = "correct" if verdict.truth == "true" else "false positive"
+        outcome = "correct" if suspicion.truth is SuspicionOutcome.CORRECT else "false positive"
         return _add_log_line(
             view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text
         )
@@ -343,7 +358,7 @@ def _on_suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> Clust
     )
 
 
-def _on_tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
+def _on_tuning_changed(view: ClusterView, event: events.TuningChanged) -> ClusterView:
     """Apply new gossip and failure detector settings.
 
     If a value changed, append the settings to `view.tunings`, and update the values that `view.lab` also holds.
@@ -366,7 +381,8 @@ def _on_tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView
     return _add_log_line(view, event.at_us, "", "TUNE", f"{text} by {event.by}", public_text=text)
 
 
-def _undoable_tunings_after(view: ClusterView, event: e.TuningChanged) -> tuple[e.TuningChanged, ...]:
+def _undoable_tunings_after(view: ClusterView, event: events.TuningChanged) -> tuple[events.TuningChanged, ...]:
+    """Return the `tune` commands that `undo` can still revert after `event`. A reset leaves none."""
     if event.cause == "tune":
         return (*view.undoable_tunings, event)[-UNDOABLE_TUNINGS_MAX:]
     if event.cause == "undo":
@@ -375,7 +391,7 @@ def _undoable_tunings_after(view: ClusterView, event: e.TuningChanged) -> tuple[
     return ()
 
 
-def _on_rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
+def _on_rumour_learned(view: ClusterView, event: events.RumourLearned) -> ClusterView:
     same = [r for r in view.rumours if (r.key, r.origin, r.version) == (event.key, event.origin, event.version)]
     if same:
         rumour = same[0]
@@ -385,22 +401,22 @@ def _on_rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView
         return replace(view, rumours=rumours)
     rumour = Rumour(event.key, event.origin, event.version, event.text, began_us=event.at_us, learned=(event,))
     view = replace(view, rumours=(*view.rumours, rumour)[-RUMOURS_MAX:])
-    return _add_log_line(view, event.at_us, event.origin, "RUMOUR", event.text or event.key)
+    return _add_log_line(view, event.at_us, event.origin, KIND_RUMOUR, event.text or event.key)
 
 
-def _on_clock_gap(view: ClusterView, event: e.ClockGap) -> ClusterView:
+def _on_clock_gap(view: ClusterView, event: events.ClockGap) -> ClusterView:
     view = _replace_node(view, event.node, frozen_us=event.gap_us)
     return _add_log_line(
         view, event.at_us, event.node, "GAP", f"detected a local pause of {format_duration(event.gap_us)}"
     )
 
 
-def _on_telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
+def _on_telemetry_lost(view: ClusterView, event: events.TelemetryLost) -> ClusterView:
     view = replace(view, lost=view.lost + event.count)
     return _add_log_line(view, event.at_us, event.node, "LOST", f"events not delivered to the checkers: {event.count}")
 
 
-def _on_node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
+def _on_node_warning(view: ClusterView, event: events.NodeWarning) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is not None:
         view = _replace_node(view, event.node, warning_count=known.warning_count + 1, last_warning=event.message)
@@ -410,7 +426,7 @@ def _on_node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
 # ---- faults, commands and checks ------------------------------------------------------------------------------------
 
 
-def _on_fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
+def _on_fault_began(view: ClusterView, event: events.FaultBegan) -> ClusterView:
     """Record a fault. An update to an active fault's deadline or targets adds no log line."""
     is_update = event.id in view.faults
     view = replace(view, faults=keep_newest({**view.faults, event.id: FaultView(fault=event)}, FAULTS_MAX))
@@ -425,7 +441,7 @@ def _on_fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
     )
 
 
-def _on_fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
+def _on_fault_ended(view: ClusterView, event: events.FaultEnded) -> ClusterView:
     ended = view.faults.get(event.id)
     if ended is None:
         return view
@@ -439,45 +455,46 @@ def _on_fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 
 
-def _on_plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
+def _on_fault_plan_changed(view: ClusterView, event: events.PlanChanged) -> ClusterView:
+    """Apply the combined effect of the active faults: the speed of lab time, partitions and blocked links."""
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
     return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
 
 
-def _on_command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
+def _on_command_done(view: ClusterView, event: events.CommandDone) -> ClusterView:
     view = replace(view, last_command=event.text, last_answer=event.answer, last_ok=event.ok)
     if event.ok:
         return view
-    tag = "MISSED" if event.outcome is CommandOutcome.MISSED else "REFUSED"
+    tag = "MISSED" if event.outcome is CommandOutcome.MISSED else KIND_ERROR
     return _add_log_line(view, event.at_us, "", tag, f"{display_command(event.text)}: {event.answer}")
 
 
-def _on_ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
+def _on_ops_counted(view: ClusterView, event: events.OpsCounted) -> ClusterView:
     if view.frozen and view.ops is not None:  # no responses arrive during a freeze, so keep the last latencies
         event = replace(event, p50_us=view.ops.p50_us, p99_us=view.ops.p99_us)
     return with_new_sample(replace(view, ops=event), event.at_us)
 
 
-def _on_check_changed(view: ClusterView, event: e.CheckStatusChanged) -> ClusterView:
+def _on_check_changed(view: ClusterView, event: events.CheckStatusChanged) -> ClusterView:
     before = view.checks.get(event.check_name)
     view = replace(view, checks=keep_newest({**view.checks, event.check_name: event}, CHECKS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
         return view
     evidence = describe_check(event)
     status = f"{display_check(event.check_name)} {event.state}"
-    return _add_log_line(view, event.at_us, "", "LIGHT", f"{status}: {evidence}" if evidence else status)
+    return _add_log_line(view, event.at_us, "", KIND_CHECK, f"{status}: {evidence}" if evidence else status)
 
 
-def _on_acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
+def _on_acked_writes_verified(view: ClusterView, event: events.AckedCounted) -> ClusterView:
     view = replace(view, acked=event)
     # Only single-writer keys are counted. Shared keys are checked for linearizability instead.
     text = f"{event.lost} of {event.acked} acknowledged writes lost (per-client keys)"
     return _add_log_line(
-        view, event.at_us, "", "COUNT", text + (f": {', '.join(event.examples)}" if event.lost else "")
+        view, event.at_us, "", KIND_AUDIT, text + (f": {', '.join(event.examples)}" if event.lost else "")
     )
 
 
-def _on_freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
+def _on_freeze_changed(view: ClusterView, event: events.FreezeChanged) -> ClusterView:
     """Apply a freeze or a resume.
 
     The freeze is logged only when it ends. While the lab is frozen, the last log line is therefore the event that
@@ -487,15 +504,15 @@ def _on_freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView
     if after.frozen or not view.frozen:
         return after
     return _add_log_line(
-        after, event.at_us, "", "STANDS", f"lab was frozen for {format_duration(view.freeze_duration_us)}"
+        after, event.at_us, "", KIND_FREEZE, f"lab was frozen for {format_duration(view.freeze_duration_us)}"
     )
 
 
-def _on_heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
+def _on_supervisor_tick(view: ClusterView, event: events.Heartbeat) -> ClusterView:
     return with_new_sample(view, event.at_us)
 
 
-def _on_lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
+def _on_lab_closed(view: ClusterView, event: events.LabClosed) -> ClusterView:
     view = end_leader_terms(
         replace(view, closed=event.reason or "the lab ended", clean=event.clean), event.at_us, lambda leader_term: True
     )
@@ -505,70 +522,72 @@ def _on_lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
 # ---- user-supplied nodes --------------------------------------------------------------------------------------------
 
 _PHASE_TEXTS = {
-    t.RUNNING: "all nodes are initialized; workload started",
-    t.FINISHING: "faults healed; running final reads and checks",
-    t.FINISHED: "final checks finished",
+    traffic.RUNNING: "all nodes are initialized; workload started",
+    traffic.FINISHING: "faults healed; running final reads and checks",
+    traffic.FINISHED: "final checks finished",
 }
 
 
-def _on_traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
+def _on_traffic_event(view: ClusterView, event: traffic.TrafficEvent) -> ClusterView:
+    """Update `view.traffic`, the state of user-supplied nodes."""
     return replace(view, traffic=fold_traffic(view.traffic, event))
 
 
-def _on_phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:
+def _on_phase_changed(view: ClusterView, event: traffic.PhaseChanged) -> ClusterView:
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
-    if event.phase == t.RUNNING and view.lab is not None and view.servers:
+    if event.phase == traffic.RUNNING and view.lab is not None and view.servers:
         text = "all servers are ready" + ("; workload started" if view.lab.workload else "")
-    return _add_log_line(_on_traffic(view, event), event.at_us, "", "LAB", text)
+    return _add_log_line(_on_traffic_event(view, event), event.at_us, "", "LAB", text)
 
 
-def _on_intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
+def _on_messages_manipulated(view: ClusterView, event: traffic.Intervened) -> ClusterView:
+    """Record and log a command that acted on messages, such as `drop m1207`."""
     text = f"{event.text} by {event.by}"
-    return _add_log_line(_on_traffic(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
+    return _add_log_line(_on_traffic_event(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
 
 
 # The handler of each event type. A handler returns the view after the event.
 HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
-    e.LabOpened: _on_lab_opened,
-    e.NodeAdded: _on_node_added,
-    e.ProcessChanged: _on_process_changed,
-    e.UnexpectedExit: _on_unexpected_exit,
-    e.NodeReady: _on_node_ready,
-    e.NodeState: _on_node_state,
-    e.RoleReported: _on_role_reported,
-    e.VoteReported: _on_vote_reported,
-    e.LogTruncated: _on_log_truncated,
-    e.SnapshotSaved: _on_snapshot_saved,
-    e.MembershipReported: _on_membership_reported,
-    e.DiskStalled: _on_disk_stalled,
-    e.DigestReported: _ignore_event,
-    e.LeaderCommit: _ignore_event,
-    e.FaultPlanApplied: _ignore_event,
-    e.ShadowSuspicion: _ignore_event,
-    e.SuspicionChanged: _on_suspicion_changed,
-    e.TuningChanged: _on_tuning_changed,
-    e.RumourLearned: _on_rumour_learned,
-    e.ClockGap: _on_clock_gap,
-    e.TelemetryLost: _on_telemetry_lost,
-    e.NodeWarning: _on_node_warning,
-    e.FaultBegan: _on_fault_began,
-    e.FaultEnded: _on_fault_ended,
-    e.PlanChanged: _on_plan_changed,
-    e.CommandDone: _on_command_done,
-    e.AttachmentChanged: apply_client_change,
-    e.LabKept: lambda view, event: replace(view, kept=True),
-    e.OpsCounted: _on_ops_counted,
-    e.CheckStatusChanged: _on_check_changed,
-    e.AckedCounted: _on_acked_counted,
-    e.FreezeChanged: _on_freeze_changed,
-    e.Heartbeat: _on_heartbeat,
-    e.LabClosed: _on_lab_closed,
-    t.TrafficCounted: _on_traffic,
-    t.MessagesLogged: _on_traffic,
-    t.StderrLogged: _on_traffic,
-    t.StdinWritten: _ignore_event,
-    t.InterceptionChanged: _on_traffic,
-    t.RunChecked: _on_traffic,
-    t.PhaseChanged: _on_phase_changed,
-    t.Intervened: _on_intervened,
+    events.LabOpened: _on_lab_opened,
+    events.NodeAdded: _on_node_added,
+    events.ProcessChanged: _on_process_changed,
+    events.UnexpectedExit: _on_unexpected_exit,
+    events.NodeReady: _on_node_ready,
+    events.NodeState: _on_node_state,
+    events.RoleReported: _on_role_reported,
+    events.VoteReported: _on_vote_reported,
+    events.LogTruncated: _on_log_truncated,
+    events.SnapshotSaved: _on_snapshot_saved,
+    events.MembershipReported: _on_membership_reported,
+    events.DiskStalled: _on_disk_stalled,
+    events.DigestReported: _ignore_event,
+    events.LeaderCommit: _ignore_event,
+    events.FaultPlanApplied: _ignore_event,
+    events.ShadowSuspicion: _ignore_event,
+    events.SuspicionChanged: _on_suspicion_changed,
+    events.TuningChanged: _on_tuning_changed,
+    events.RumourLearned: _on_rumour_learned,
+    events.ClockGap: _on_clock_gap,
+    events.TelemetryLost: _on_telemetry_lost,
+    events.NodeWarning: _on_node_warning,
+    events.FaultBegan: _on_fault_began,
+    events.FaultEnded: _on_fault_ended,
+    events.PlanChanged: _on_fault_plan_changed,
+    events.CommandDone: _on_command_done,
+    events.AttachmentChanged: apply_client_change,
+    events.LabKept: lambda view, event: replace(view, kept=True),
+    events.OpsCounted: _on_ops_counted,
+    events.CheckStatusChanged: _on_check_changed,
+    events.AckedCounted: _on_acked_writes_verified,
+    events.FreezeChanged: _on_freeze_changed,
+    events.Heartbeat: _on_supervisor_tick,
+    events.LabClosed: _on_lab_closed,
+    traffic.TrafficCounted: _on_traffic_event,
+    traffic.MessagesLogged: _on_traffic_event,
+    traffic.StderrLogged: _on_traffic_event,
+    traffic.StdinWritten: _ignore_event,
+    traffic.InterceptionChanged: _on_traffic_event,
+    traffic.RunChecked: _on_traffic_event,
+    traffic.PhaseChanged: _on_phase_changed,
+    traffic.Intervened: _on_messages_manipulated,
 }

@@ -1,14 +1,11 @@
-"""Traces a node's gossip and failure detector state for the debugger, identically in live and simulated runs.
+"""Reports the changes to a node's gossip and failure detector state for the debugger, in live and simulated runs.
 
-A *turn* is one node's handling of one input. After each turn, the tracer reports what changed. For example, if n1
-receives gossip with a newer heartbeat of n2, the tracer returns a `GossipUpdate` with that heartbeat, and a
-`DetectorUpdate` with the failure detector's new state for n2. It also reports events, such as a new suspicion.
+The tracer runs after each input that the node handles (a *turn*). For example, if n1 receives gossip with a newer
+heartbeat of n2, the tracer returns a `GossipUpdate` with that heartbeat, and a `DetectorUpdate` with the failure
+detector's new state for n2. It also reports events, such as a new suspicion.
 
-The traced node holds a copy of every known node's gossip state, called an *endpoint*. Its failure detector monitors
-peers, called *subjects*.
-
-The first turn reports a *snapshot*, the whole state instead of the changes. Snapshots are repeated periodically, so
-that the debugger can recover from lost reports.
+The first turn produces a *full report*, which has the whole state instead of the changes. Full reports are repeated
+periodically, so that the debugger can recover from lost reports.
 """
 
 from __future__ import annotations
@@ -31,12 +28,12 @@ if TYPE_CHECKING:
     from cluster.core.gossip.machine import Gossip
     from cluster.core.replica import Replica
 
-# The number of gossip rounds between two snapshots.
+# The number of gossip rounds between two full reports.
 SNAPSHOT_ROUNDS: Final = 10
-# The inputs that affect the failure detector's state for every peer: a resume after a pause (`Froze`), changed settings
-# (`Retune`) and new nodes (`Met`).
-_INPUTS_THAT_CHANGE_ALL_SUBJECTS: Final = (Froze, Retune, Met)
-_GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_CHANGE_ALL_SUBJECTS)
+# The inputs that affect the failure detector's state for every peer: a resume after a pause, changed settings
+# and new nodes.
+_INPUTS_THAT_AFFECT_ALL_PEERS: Final = (Froze, Retune, Met)
+_GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_AFFECT_ALL_PEERS)
 
 
 class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -45,7 +42,7 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         heartbeats: The changed heartbeat counters, as (node, generation, counter). A node's generation increases each
             time it restarts.
-        endpoints: The endpoint of each node that restarted or whose keys changed.
+        endpoints: The gossip state of each node that restarted or whose keys changed.
         is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """
 
@@ -60,8 +57,8 @@ class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         now_us: The time on the node's own clock.
         arrivals: The peers from which the detector received a new heartbeat.
-        subjects: The detector's state for each subject whose heartbeat or suspicion status changed.
-        is_complete: Whether `subjects` covers all subjects, including the unchanged ones.
+        subjects: The detector's state for each peer whose heartbeat or suspicion status changed.
+        is_complete: Whether `subjects` covers all peers, including the unchanged ones.
     """
 
     now_us: Micros
@@ -88,24 +85,23 @@ class GossipTracer:
         self._digests = {} if is_new_process else {digest.node: digest for digest in gossip.digests()}
         self._own_version = gossip.version_of(replica.node)
         self._with_tombstones: dict[NodeId, EndpointSnapshot] = {}
-        self._snapshot_due_us: Micros | None = None
+        self._full_report_due_us: Micros | None = None
 
     def is_snapshot_due(self, now: Micros) -> bool:
-        """Return whether the next turn must report a snapshot."""
-        return self._snapshot_due_us is None or now >= self._snapshot_due_us
+        """Return whether the next turn must produce a full report."""
+        return self._full_report_due_us is None or now >= self._full_report_due_us
 
     def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
         """Return the reports of the turn that the node has just taken, at time `now` on its own clock."""
         gossip = self._replica.gossip
         is_complete = self.is_snapshot_due(now)
-        own_version = gossip.version_of(
-            gossip.node
-        )  # a Raft message can change it, by starting or ending a leader term
+        # A Raft message can change the version, by starting or ending a leader term.
+        own_version = gossip.version_of(gossip.node)
         if not is_complete and type(input) not in _GOSSIP_INPUTS and own_version == self._own_version:
             return []
         self._own_version = own_version
         if is_complete:
-            self._snapshot_due_us = now + SNAPSHOT_ROUNDS * gossip.policy.interval_us
+            self._full_report_due_us = now + SNAPSHOT_ROUNDS * gossip.policy.interval_us
         events = [effect.event for effect in effects if type(effect) is Report]
         reports: list[GossipTraceReport] = [
             event for event in events if isinstance(event, VerdictChanged | RumourReceived)
@@ -115,7 +111,7 @@ class GossipTracer:
             reports.append(update)
         detector = self._replica.detector
         arrivals = tuple(self._replica.advanced_heartbeats) if type(input) is FromGossip else ()
-        if is_complete or type(input) in _INPUTS_THAT_CHANGE_ALL_SUBJECTS:
+        if is_complete or type(input) in _INPUTS_THAT_AFFECT_ALL_PEERS:
             return [*reports, DetectorUpdate(now, arrivals, detector.inspect_all(now), True)]
         judged = [event.subject for event in events if isinstance(event, VerdictChanged | ShadowConvicted)]
         snapshots = [detector.inspect(subject, now) for subject in dict.fromkeys((*arrivals, *judged))]

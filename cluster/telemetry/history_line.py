@@ -9,7 +9,7 @@ from cluster.core.types import Micros
 # The `error` of a compare-and-set that found another value. Its history line has the kind `fail`.
 NOT_SWAPPED = "not swapped"
 
-# The prefix of single-writer keys, which are checked for lost writes instead of linearizability.
+# Keys with this prefix have one writer, and are checked for lost writes instead of linearizability.
 SLOT_PREFIX = "slot/"
 
 # The `f` of the history line that records an operator's `reset` of the cluster.
@@ -17,12 +17,12 @@ RESET = "reset"
 
 
 class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One record of a Jepsen-style history.
+    """One line of a Jepsen-style history.
 
     Attributes:
-        process: The number of the logical client. A workload client takes a new number after each "info" record.
+        process: Identifies a sequential caller. A workload client takes a new number after each "info" line.
         kind: "invoke" (started), "ok" (succeeded), "fail" (had no effect) or "info" (outcome unknown).
-        f: "read", "write" or "cas".
+        f: The operation (Jepsen's "function"): "read", "write" or "cas".
         value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
         node: The node that responded, or else the one that received the request.
         is_json: Whether `value` holds a single JSON text, as it does in every workload except the register workload.

@@ -73,11 +73,11 @@ ORDER = "order"  # an operator command
 
 WAKE = "wake"  # the process resumed after a pause
 
-NODES = "nodes"  # new nodes joined the lab
+NODES = "nodes"
 
 TUNE = "tune"  # the settings changed
 
-RECORD = "record"  # tracing began on a running node
+RECORD = "record"  # on a node that was already running
 
 # Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
 _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {

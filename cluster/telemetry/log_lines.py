@@ -15,12 +15,20 @@ LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
 
+
+# The values of `LogLine.kind` whose stored form differs from the tag on screen. Any other kind is its own tag.
+KIND_FREEZE = "STANDS"
+KIND_CHECK = "LIGHT"
+KIND_RUMOUR = "RUMOUR"
+KIND_ERROR = "REFUSED"
+KIND_MEMBERS = "GROUP"
+KIND_AUDIT = "COUNT"
+
 # The kinds of log line that are kept longest when the log is full, because they explain later lines. For example, a
 # flood of suspicions must not evict the partition that caused it. They are evicted only if they fill the older half of
 # the log.
 KEY_EVENT_KINDS = frozenset(
-    # STANDS is a freeze, and LIGHT is a change of check status.
-    {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
+    {"LAB", "FAULT", "HEAL", KIND_FREEZE, "LEADER", KIND_CHECK, KIND_ERROR, "MISSED", "LOST", "TUNE", "MANUAL"}
 )
 
 
@@ -38,14 +46,14 @@ class LogLine(msgspec.Struct, frozen=True):
     node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
 
 
-# The kinds of log lines that are shown under another tag. A tag has at most seven characters.
+# A tag has at most seven characters.
 _DISPLAY_TAGS = {
-    "STANDS": "FREEZE",
-    "LIGHT": "CHECK",
-    "RUMOUR": "RUMOR",
-    "REFUSED": "ERROR",
-    "GROUP": "MEMBERS",
-    "COUNT": "AUDIT",
+    KIND_FREEZE: "FREEZE",
+    KIND_CHECK: "CHECK",
+    KIND_RUMOUR: "RUMOR",
+    KIND_ERROR: "ERROR",
+    KIND_MEMBERS: "MEMBERS",
+    KIND_AUDIT: "AUDIT",
 }
 
 

@@ -18,10 +18,9 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
 
     Attributes:
         epoch: Incremented for each process started for this node.
-        term: The node's Raft term.
-        recovered, last_term: The index and term of the last log entry.
-        committed, committed_term: The index and term of the newest entry known to be committed, or 0.
-        group: The cluster membership in effect at the entry `committed`.
+        last_index, last_term: Identify the last log entry.
+        commit_index, commit_term: Identify the newest entry known to be committed, or are 0.
+        membership: The cluster membership in effect at `commit_index`.
     """
 
     node: NodeId
@@ -29,11 +28,11 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
     epoch: int
     pid: int
     term: int
-    recovered: int
+    recovered: int = msgspec.field(name="recovered")
     last_term: int = 0
-    committed: int = 0
-    committed_term: int = 0
-    group: Membership | None = None
+    committed: int = msgspec.field(default=0, name="committed")
+    committed_term: int = msgspec.field(default=0, name="committed_term")
+    group: Membership | None = msgspec.field(default=None, name="group")
 
 
 class PeerProgress(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -95,7 +94,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     proposals_waiting: int
     disk_busy_us: Micros  # age of the oldest write not yet durable; 0 when idle
     fsync_us: Micros  # the median of recent fsync durations
-    beliefs: tuple[Belief, ...]  # one per peer
+    beliefs: tuple[Belief, ...] = msgspec.field(name="beliefs")  # one per peer
     gossip_rounds: int
     membership_digest: int  # a checksum of the set of nodes that this node considers alive
     sent: int
@@ -143,7 +142,7 @@ class MembershipReported(msgspec.Struct, frozen=True, array_like=True, tag="grou
     index: int
     term: int
     membership: Membership
-    committed: bool
+    committed: bool = msgspec.field(name="committed")
 
 
 class SnapshotSaved(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
@@ -172,15 +171,15 @@ class LogTruncated(msgspec.Struct, frozen=True, array_like=True, tag="trunc"):
 
 
 class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
-    """A leader stepped down because its disk stalled. `since_us` is the duration of the stall, not a timestamp."""
+    """A leader stepped down because its disk stalled."""
 
     node: NodeId
     at_us: Micros
-    since_us: Micros
+    since_us: Micros = msgspec.field(name="since_us")
 
 
 class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
-    """Safety evidence: a chained digest of the entries that the node applied up to `index`."""
+    """A chained digest of the entries that the node applied up to `index`, for the invariant monitors."""
 
     node: NodeId
     at_us: Micros
@@ -190,7 +189,7 @@ class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
 
 
 class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
-    """Safety evidence: a leader advanced its commit index."""
+    """A leader advanced its commit index. This is input for the invariant monitors."""
 
     node: NodeId
     at_us: Micros
@@ -199,12 +198,12 @@ class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
 
 
 class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
-    """The failure detector of `node` started suspecting the peer `subject` (if `convicted`), or stopped doing so."""
+    """The failure detector of `node` started or stopped suspecting that the peer `subject` is down."""
 
     node: NodeId
     at_us: Micros
     subject: NodeId
-    convicted: bool
+    convicted: bool = msgspec.field(name="convicted")
     phi_tenths: int
     detector: str
     silence_us: Micros
@@ -249,7 +248,7 @@ class FaultPlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="fault-
 
 
 class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
-    """Safety events were dropped, so the checks that depend on them must report unknown."""
+    """Input for the invariant monitors was dropped, so their checks must report unknown."""
 
     node: NodeId
     at_us: Micros

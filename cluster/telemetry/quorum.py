@@ -35,8 +35,8 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        voter_count: The number of voters that can acknowledge a write. For `NO_LEADER` it is instead the number that
-            can vote, and for `NO_QUORUM` the number that are connected.
+        usable_voter_count: The number of voters that count towards the side's next goal: forming a majority
+            (`NO_QUORUM`), electing a leader (`NO_LEADER`), or otherwise acknowledging a write.
         reason: A short reason for `NO_WRITES`; otherwise "".
     """
 
@@ -57,15 +57,14 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
     """Return the status of one side, checking connectivity, the leader, disks and commit progress in that order."""
     needed = quorum_size(view)
     running_voters = [voter for voter in voters_of(view) if voter in side and is_running(view.nodes[voter])]
-    connected = _largest_connected_group(running_voters, blocked)
+    connected = _largest_group_among(running_voters, blocked)
     if len(connected) < needed:
         return QuorumStatus(NO_QUORUM, len(connected))
     leader = _find_leader_among(view, side)
     reachable = reachable_both_ways(leader.node, running_voters, blocked) if leader is not None else []
     if leader is None or len(reachable) < needed:
-        return QuorumStatus(
-            NO_LEADER, sum(has_working_disk(view, voter) for voter in connected)
-        )  # a vote counts once it is on disk
+        # A vote counts once it is on disk.
+        return QuorumStatus(NO_LEADER, sum(has_working_disk(view, voter) for voter in connected))
     writable = [voter for voter in reachable if has_working_disk(view, voter)]
     if len(writable) < needed:
         stuck = len(reachable) - len(writable)
@@ -73,7 +72,7 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
             NO_WRITES,
             len(writable),
             leader.node,
-            f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, reachable)}",
+            f"{stuck} disk{'s' if stuck > 1 else ''} {_describe_disk_failure(view, reachable)}",
         )
     since_us = view.commit_progress.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
@@ -82,8 +81,8 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
     return QuorumStatus(QUORUM, len(writable), leader.node)
 
 
-def _largest_connected_group(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the largest group that consists of one voter and the voters that it reaches in both directions."""
+def _largest_group_among(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
+    """Compute `largest_voter_group` for a subset of the voters."""
     if not blocked:
         return voters
     return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
@@ -109,7 +108,8 @@ def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
     return {fault.node: fault.disk for fault in view.plan.nodes if fault.disk in ("hang", "fail")}
 
 
-def _disk_fault_verb(view: ClusterView, nodes: list[NodeId]) -> str:
+def _describe_disk_failure(view: ClusterView, nodes: list[NodeId]) -> str:
+    """Return "fail" if all disk faults on `nodes` cause errors, and otherwise "hang"."""
     modes = {mode for node, mode in faulty_disks(view).items() if node in nodes}
     return "fail" if modes == {"fail"} else "hang"
 
@@ -159,5 +159,5 @@ def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) 
 
 
 def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the largest group of running voters in which one member reaches all others in both directions."""
-    return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)
+    """Return the largest group of running voters: one voter, and those that it reaches in both directions."""
+    return _largest_group_among([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)

@@ -24,31 +24,29 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.tuning_report import TuningReport
-from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour
+from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour, SuspicionOutcome
 
-VERDICTS_REPORTED_MAX = 1_000  # failure detector suspicions
+SUSPICIONS_REPORTED_MAX = 1_000
 VIOLATIONS_REPORTED_MAX = 200
-REFUSALS_REPORTED_MAX = 200
+REJECTED_COMMANDS_REPORTED_MAX = 200
 EXPECTATIONS_REPORTED_MAX = 1_000
 OTHER_COMMANDS_REPORTED_MAX = 200
-_NON_INVARIANT_CHECKS = ("linearizable", "acked", EXPECTATIONS)
+# The report has a separate key for each of these checks. All others are listed under "invariants".
+_CHECKS_WITH_OWN_KEY = ("linearizable", "acked", EXPECTATIONS)
 
 ReportEntry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
-    """One fault's start and end.
-
-    `released_us` has the time at which each target was restarted or resumed, if that was before the fault ended.
-    """
+    """One fault's start and end."""
 
     began: e.FaultBegan
     ended_us: Micros | None = None
-    released_us: dict[NodeId, Micros] = {}
+    target_ended_us: dict[NodeId, Micros] = {}  # for the targets that were restarted or resumed early
 
 
 class Reporter:
-    """Accumulates a report. Feed it every event and call `document` at any time.
+    """Accumulates a report. Feed it every event and call `build_report` at any time.
 
     Attributes:
         view: The lab's state after all events so far.
@@ -63,13 +61,13 @@ class Reporter:
         self._ready: dict[NodeId, Micros] = {}
         self._leaders: list[e.RoleReported] = []
         self._faults: dict[int, _FaultRecord] = {}
-        self._verdicts = CappedList[ReportEntry](VERDICTS_REPORTED_MAX)
-        self._false_verdicts = 0
+        self._suspicions = CappedList[ReportEntry](SUSPICIONS_REPORTED_MAX)
+        self._false_suspicions = 0
         self._tunings = TuningReport()
         self._violations = CappedList[ReportEntry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)
-        self._rejected = CappedList[ReportEntry](REFUSALS_REPORTED_MAX)
-        self._needless = CappedList[ReportEntry](REFUSALS_REPORTED_MAX)
+        self._rejected = CappedList[ReportEntry](REJECTED_COMMANDS_REPORTED_MAX)
+        self._needless = CappedList[ReportEntry](REJECTED_COMMANDS_REPORTED_MAX)
         self._expectations = CappedList[ReportEntry](EXPECTATIONS_REPORTED_MAX)
         self._missed = 0
         self._other_commands = CappedList[ReportEntry](OTHER_COMMANDS_REPORTED_MAX)
@@ -122,8 +120,8 @@ class Reporter:
             case e.FaultEnded() if event.id in self._faults:
                 self._faults[event.id].ended_us = event.at_us
             case e.SuspicionChanged(convicted=True):
-                self._verdicts.append(self._suspicion_entry(event))
-                self._false_verdicts += self.view.verdicts[-1].truth == "false"
+                self._suspicions.append(self._suspicion_entry(event))
+                self._false_suspicions += self.view.verdicts[-1].truth is SuspicionOutcome.FALSE_POSITIVE
                 self._tunings.record_suspicion(self.view.verdicts[-1])
             case e.AckedCounted():
                 self._acked_lost_max = max(self._acked_lost_max, event.lost)
@@ -140,7 +138,7 @@ class Reporter:
         record = self._faults.setdefault(event.id, _FaultRecord(event))
         for node in record.began.targets:
             if node not in event.targets:
-                record.released_us.setdefault(node, event.changed_us)
+                record.target_ended_us.setdefault(node, event.changed_us)
         if event.kind == "every":
             self._repetitions.setdefault(repetition_client_name(event.id), False)
 
@@ -197,7 +195,7 @@ class Reporter:
         self.violated = True
         # A violation is not listed again if its evidence is unchanged.
         is_repeated = previous is not None and (previous.state, previous.evidence) == (event.state, event.evidence)
-        if event.check_name not in _NON_INVARIANT_CHECKS and not is_repeated:
+        if event.check_name not in _CHECKS_WITH_OWN_KEY and not is_repeated:
             self._violations.append(
                 {"light": event.check_name, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence}
             )
@@ -209,7 +207,7 @@ class Reporter:
 
     @property
     def all_ready(self) -> bool:
-        """Whether every initial node has served at least once. Nodes that join later do not count."""
+        """Whether every initial node has reported that it is ready. Nodes that join later do not count."""
         return bool(self._initial_nodes) and all(node in self._ready for node in self._initial_nodes)
 
     @property
@@ -233,7 +231,7 @@ class Reporter:
             "subject": event.subject,
             "at_ms": self._ms_since_opening(event.at_us),
             "phi": event.phi_tenths / 10,
-            "truth": classified.truth,
+            "truth": classified.truth.value,
             "late_ms": round(classified.detection_us / 1000, 1),
         }
 
@@ -250,7 +248,7 @@ class Reporter:
         # - refused: commands that were rejected, failed or got no response
         # - needless: commands whose requested state already held
         capped: dict[str, CappedList[Any]] = {
-            "verdicts": self._verdicts,
+            "verdicts": self._suspicions,
             "violations": self._violations,
             "unexpected_exits": self._exits,
             "refused": self._rejected,
@@ -294,7 +292,7 @@ class Reporter:
             "acked_lost": self._acked_lost_max if view.acked else None,
             "linearizable": self._is_linearizable(),
             "invariants": self._invariants_section(),
-            "verdicts": self._verdicts.items,
+            "verdicts": self._suspicions.items,
             "tunings": self._tunings.document(view),
             "gossip": {"rounds": self._max_gossip_rounds(), "convergence_ms": self._convergence_ms()},
             "unavailable_ms": round(ops.longest_gap_us / 1000, 1) if ops else None,
@@ -302,7 +300,7 @@ class Reporter:
             "telemetry_lost": view.lost,
             "closed": view.closed or None,
             "clean_exit": bool(view.closed) and view.clean,
-            "totals": {**totals, "false_verdicts": self._false_verdicts, "missed_expectations": self._missed},
+            "totals": {**totals, "false_verdicts": self._false_suspicions, "missed_expectations": self._missed},
             "truncated": {
                 name: entries.total - len(entries.items)
                 for name, entries in capped.items()
@@ -323,7 +321,7 @@ class Reporter:
             "at_ms": to_ms(began.at_us),
             "ended_ms": to_ms(record.ended_us),
             "targets": [
-                {"node": node, "ended_ms": to_ms(record.released_us.get(node, record.ended_us))}
+                {"node": node, "ended_ms": to_ms(record.target_ended_us.get(node, record.ended_us))}
                 for node in began.targets
             ],
         }
@@ -345,7 +343,7 @@ class Reporter:
         return None if check is None or check.state == "unknown" else check.state == "ok"
 
     def _invariants_section(self) -> dict[str, Any]:
-        checks = {name: check for name, check in self.view.checks.items() if name not in _NON_INVARIANT_CHECKS}
+        checks = {name: check for name, check in self.view.checks.items() if name not in _CHECKS_WITH_OWN_KEY}
         return {
             "checked": sum(check.checked for check in checks.values()),
             "states": {name: check.state for name, check in sorted(checks.items())},

@@ -19,7 +19,8 @@ class NodeSpec(msgspec.Struct, frozen=True):
 
     node: NodeId
     epoch: int  # the start number: incremented for each process started for this node
-    members: dict[NodeId, int]  # every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip)
+    # Every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip).
+    members: dict[NodeId, int] = msgspec.field(name="members")
     voters: tuple[NodeId, ...]
     policy: Policy
     secret: bytes
@@ -30,15 +31,15 @@ class NodeSpec(msgspec.Struct, frozen=True):
     plan: FaultPlan = FaultPlan()  # faults already in force when the process starts
     niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
     clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
-    turns: bool = False  # record the debugger's trace (see `turns`) from startup
+    turns: bool = msgspec.field(default=False, name="turns")  # record the debugger's trace from startup
     reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):
     """The configuration of a workload client. `rate` is its operations per second; at 0 it waits for `SetRate`."""
 
-    client: str  # "c1"…
-    members: dict[NodeId, int]
+    client: str = msgspec.field(name="client")  # "c1"…
+    members: dict[NodeId, int] = msgspec.field(name="members")
     voters: tuple[NodeId, ...]
     secret: bytes
     control_path: str
@@ -48,7 +49,7 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
     # Incremented when the `reset` command restarts the client, so that the client reuses no written value and no
     # `HistoryLine.process` number.
     incarnation: int = 0
-    clients: int = 4  # the number of clients that share the load
+    clients: int = msgspec.field(default=4, name="clients")  # the number of clients that share the load
     policy: ClientPolicy = ClientPolicy()
     clock_path: str = ""  # as in `NodeSpec`
 
@@ -58,13 +59,14 @@ SEED_MAX = 2**32 - 1
 
 
 class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """The configuration of a lab of user-supplied nodes. `docs/own.md` describes the matching options."""
+    """The options of `faultline own`, which tests a user's program or real servers. See `docs/own.md`."""
 
     command: tuple[bytes, ...]  # the program and its arguments, in the file system's encoding
-    workload: str = "lin-kv"
+    workload: str = "lin-kv"  # "": no workload clients, which is valid only with `servers`
     python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
     log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
-    for_us: Micros = 0  # the run's length in lab time; 0: run until the `finish` command
+    # The run's length in lab time; 0: run until the `finish` command.
+    for_us: Micros = msgspec.field(default=0, name="for_us")
     latency_us: Micros = 0
     latency_distribution: str = "constant"
     topology: str = "grid"
@@ -77,10 +79,8 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     leader_field: str = "term"  # the field of that message that holds the leader's term
     nemesis: tuple[str, ...] = ()  # the kinds of fault to inject at random
     nemesis_interval_us: Micros = 0  # 0: each fault lasts 8 s, followed by 3 s without faults
-    init_timeout_us: Micros = 10_000_000
-    # Run servers instead of `command`. `init_timeout_us` then limits the wait for each one's readiness probe, and a
-    # `workload` of "" means that there are no workload clients.
-    servers: ServerFile | None = None
+    init_timeout_us: Micros = 10_000_000  # the time limit for each node to become ready
+    servers: ServerFile | None = None  # the servers, such as etcd, to run instead of `command`
     allows_external: bool = False  # servers may listen on addresses other than loopback
 
 
@@ -89,7 +89,8 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
 
     nodes: int = 5  # 0: the number of nodes in an existing data directory, or 5 for a new one
     voters: int = 0  # 0: min(nodes, 5)
-    members: tuple[NodeId, ...] = ()  # node names, from an existing data directory
+    # Node names, from an existing data directory.
+    members: tuple[NodeId, ...] = msgspec.field(default=(), name="members")
     # From an existing data directory.
     initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
     seed: int | None = None  # None: random; 0 is a valid seed
@@ -106,22 +107,24 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     clients: int = 4
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
     preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")  # imported before forking
-    turns: bool = False  # record the debugger's trace from startup, as the command `messages on` does
+    # Record the debugger's trace from startup, as the command `messages on` does.
+    turns: bool = msgspec.field(default=False, name="turns")
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
-    tuning: tuple[tuple[str, str], ...] = ()  # the (field, value) pairs of `--set`, applied after the profile
-    own: OwnSpec | None = None  # run a user's nodes, named in `members`, instead of the built-in ones
+    tuning: tuple[tuple[str, str], ...] = ()  # the (parameter, value) pairs of `--set`, applied after the profile
+    # Run a user's nodes, named in `node_names`, instead of the built-in ones.
+    own: OwnSpec | None = msgspec.field(default=None, name="own")
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
-    """The supervisor's only output on a successful start: the run directory at which clients attach."""
+    """The supervisor's only output on a successful start. The UI process attaches to the lab at `run_dir`."""
 
     run_dir: str
     pid: int
 
 
 class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
-    """The supervisor's output on a failed start. `usage` is true for a user error, false for an environment failure."""
+    """The supervisor's output when the user's configuration or the environment prevents the start."""
 
     reason: str = msgspec.field(name="why")
-    usage: bool
+    usage: bool = msgspec.field(name="usage")

@@ -19,14 +19,15 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
-    """The first event of every recording. Displayed times are relative to its `at_us`."""
+    """The first event of a lab, with its configuration. Displayed times are relative to its `at_us`."""
 
     at_us: Micros
-    run: str
+    run: str  # the name of the run directory
     seed: int
     nodes: tuple[NodeId, ...]
     voters: tuple[NodeId, ...]
-    profile: str
+    # The Raft and gossip settings, from `profile` to `fanout`, apply only to built-in nodes.
+    profile: str  # the name of a set of protocol timings, such as "lan"
     quorum: int
     threshold: float  # of the active failure detector, in φ
     detector: str
@@ -37,17 +38,17 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     started_wall_s: float  # Unix time, for display
     version: str
     injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # each is the policy field that enables the bug
-    committed: int = 0  # the commit index of the previous lab that used this data directory
-    committed_term: int = 0
+    # From the previous lab that used this data directory.
+    committed: int = msgspec.field(default=0, name="committed")
+    committed_term: int = msgspec.field(default=0, name="committed_term")
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
-    kind: str = BUILT_IN  # or `traffic.OWN` for user-supplied nodes, which use no Raft or gossip field
-    workload: str = ""  # of user-supplied nodes, such as "lin-kv"
-    program: str = ""  # the command line of user-supplied nodes, for display
-    log_dir: str = ""  # where the stderr of user-supplied nodes is kept after the run
+    kind: str = BUILT_IN  # or `traffic.KIND_USER_NODES`
+    # The remaining fields apply only to user-supplied nodes.
+    workload: str = ""  # such as "lin-kv"; "" if servers run without one
+    program: str = ""  # for display: the nodes' command line, or the path of the file that describes the servers
+    log_dir: str = ""  # where the nodes' stderr is kept after the run
     consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
-    # One entry per node if the nodes are real servers, such as etcd. `program` is then the path of the file that
-    # describes them, and `workload` may be "".
-    servers: tuple[ServerInfo, ...] = ()
+    servers: tuple[ServerInfo, ...] = ()  # one per node if the nodes are real servers, such as etcd
 
 
 class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
@@ -133,18 +134,20 @@ class PlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
     sides: tuple[tuple[NodeId, ...], ...]
 
 
-# The `client_name` of the `CommandDone` that reports that recording stopped before the lab did.
+# If recording stops before the lab does, the error is reported as a failed `CommandDone` with this `client_name`.
 RECORDER = "recorder"
 
 
 class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
-    """The response to a command. `outcome`, `value` and `fault` are as in `CommandResult`.
+    """The response to a command.
 
     Attributes:
-        client_name: The name of the client that submitted the command.
+        client_name: The name of the attached client that submitted the command.
         request: The number by which that client identifies the command.
         text: The command.
         answer: A one-line response for display.
+        value: The value that a `get` read.
+        fault: The ID of the fault that the command injected, or 0.
     """
 
     at_us: Micros
@@ -171,16 +174,16 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
 
 
 class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
-    """A client attached to the lab (if `joined`) or detached from it. An `observer` cannot send commands."""
+    """A client attached to the lab or detached from it. An `observer` cannot send commands."""
 
     at_us: Micros
     client_name: str = msgspec.field(name="seat")
-    joined: bool
+    joined: bool = msgspec.field(name="joined")
     observer: bool
 
 
 class LabKept(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
-    """From now on, the lab keeps running after its last operator (a client that may send commands) detaches."""
+    """From now on, the lab keeps running after the last client that may send commands detaches."""
 
     at_us: Micros
 
@@ -205,14 +208,14 @@ class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="ligh
     """The status of a check: "ok", "violated" or "unknown".
 
     `check_name` is "linearizable", "acked" (no acknowledged write is lost) or the name of an invariant. `evidence`
-    explains the status in one line, and `checked` is the number of records (operations or events) that were checked.
+    explains the status in one line, and `checked_count` counts the operations or events that were checked.
     """
 
     at_us: Micros
     check_name: str = msgspec.field(name="light")
     state: str
     evidence: str
-    checked: int
+    checked: int = msgspec.field(name="checked")
     detail: ViolationDetail | None = None  # set if the state is "violated"
 
 
@@ -225,15 +228,19 @@ class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
     examples: tuple[str, ...]
 
 
+# The only condition on which a lab can be set to freeze, as written in the command `to role leader`.
+ON_NEW_LEADER = "role leader"
+
+
 class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
     """The whole lab was frozen or resumed.
 
-    On a resume, `until` is "role leader" if the lab will freeze again when a leader is elected, and otherwise "".
+    On a resume, `freeze_condition` is `ON_NEW_LEADER` if the lab will freeze again at the next election, or else "".
     """
 
     at_us: Micros
     frozen: bool
-    until: str = ""
+    until: str = msgspec.field(default="", name="until")
 
 
 class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):

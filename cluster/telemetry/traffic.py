@@ -1,11 +1,7 @@
-"""Defines the events of a lab that runs a user's own nodes (`faultline own`), and the state derived from them.
+"""The events of a lab of user-supplied nodes (`faultline own`), such as "a partition dropped n1's message to n2".
 
-Such nodes emit no telemetry. Everything here is observed by the *router*, the process that carries their traffic: for
-example, that n1 sent a message to n2 and that a partition dropped it.
-
-There are two kinds of node. A Maelstrom program exchanges JSON messages on stdin and stdout, and can use *services*,
-which are stores that the router provides, such as lin-kv. A *server*, such as etcd, communicates through the router's
-TCP proxies.
+Such nodes emit no telemetry. These events come from the *router*, the process that carries their traffic. The nodes are
+either Maelstrom programs, which exchange JSON messages, or *servers* such as etcd, which connect through TCP proxies.
 
 Text from a node is untrusted, and must be escaped for display. Recordings decode these events by position, so append
 new fields and give them defaults.
@@ -19,12 +15,13 @@ import msgspec
 
 from cluster.core.types import Micros, NodeId
 
-BUILT_IN: Final = "built-in"  # values of `LabOpened.kind`
+# The values of `LabOpened.kind`.
+BUILT_IN: Final = "built-in"
 OWN: Final = "own"
 
 CLIENTS: Final = "clients"  # all clients together, as one end of a link
 
-# The phases of a run, in order. A run that cannot start or continue is `FAILED`.
+# The phases of a run, in order. A run that cannot start or continue is `PHASE_FAILED`.
 STARTING: Final = "starting"  # waiting for every node to initialize
 RUNNING: Final = "running"
 FINISHING: Final = "finishing"  # faults are healed; final reads and checks are in progress
@@ -52,7 +49,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         id: The message's number, which commands write as `m1207`.
-        sender: The node, client or service that sent the message.
+        sender: The node, client or Maelstrom service (such as lin-kv) that sent the message.
         src, dest: The addresses in the message. When a node forwards a request, `src` differs from `sender`.
         body: The start of the body's JSON text.
         size_bytes: The size of the whole message, which is one line of JSON.
@@ -60,11 +57,11 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         reason: Why it was dropped: "partition", "loss", "down", "overflow" or "manual".
         fault: The ID of the fault that dropped or delayed it, or 0.
         cause: The ID of the message that caused it, or 0.
-        cause_kind: Why the message was sent.
-            - "request": It is the response to `cause`.
-            - "input": `cause` is the last message that the sender received.
-            - "timer": The sender had received no message recently.
-            - "client": It is a new client request.
+        cause_kind: What prompted the message.
+            - "request": The request `cause`, to which this message responds.
+            - "input": Presumably `cause`, the last message that the sender received.
+            - "timer": Presumably a timer, because the sender had received no message recently.
+            - "client": A client started an operation.
             - "duplicate": A fault copied `cause`.
             - "manual": An operator created it.
         is_manual: Whether an operator held, released, dropped, edited, duplicated or sent it.
@@ -122,11 +119,11 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The totals and current rates of the traffic from `source` to `target`. Each is a node, a service or `CLIENTS`.
+    """The totals and current rates of the traffic in one direction between two nodes, services or `ALL_CLIENTS`.
 
     Attributes:
-        sent: The number of messages, including dropped ones. For servers, the number of the proxy's TCP reads.
-        dropped: The number of dropped messages. For servers, the bytes and connections that partitions blocked.
+        sent: The number of messages, including dropped ones. Servers have no messages, so each TCP read counts as one.
+        dropped: The number of dropped messages. For servers, each blocked byte or connection counts as one.
         fault: The ID of the last fault that dropped traffic, or 0.
         bytes_per_s: Measured only for servers.
     """
@@ -159,7 +156,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
 
     Attributes:
         links: The links that have carried a message, or the busiest `LINKS_MAX` of them.
-        server_messages: The number of messages among nodes and services, that is, neither from nor to a client.
+        non_client_messages: The number of messages that are neither from nor to a client.
         node_messages: The number of messages between two different nodes.
         late: The number of responses that arrived after the client's timeout.
         stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.
@@ -172,7 +169,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     links: tuple[LinkTraffic, ...] = ()
     types: tuple[TypeTraffic, ...] = ()
     messages: int = 0
-    server_messages: int = 0
+    server_messages: int = msgspec.field(default=0, name="server_messages")
     node_messages: int = 0
     dropped: int = 0
     late: int = 0
@@ -202,7 +199,7 @@ class StderrLogged(msgspec.Struct, frozen=True, array_like=True, tag="stderr"):
 class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
     """Bytes written to a node's stdin. Only recordings contain this event.
 
-    `epoch` is the start number of the node's process, which increases with every restart.
+    `epoch` is incremented for each process started for this node.
     """
 
     at_us: Micros
@@ -212,7 +209,7 @@ class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
 
 
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
-    """The run entered a new phase. For `FAILED`, `detail` is the error message.
+    """The run entered a new phase. For `PHASE_FAILED`, `detail` is the error message.
 
     `is_usage_error` is set if the cause of a failure is the user's configuration rather than the environment.
     """
@@ -248,14 +245,14 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     """Additional results of the final checks. The status of each check is in `ClusterView.checks`.
 
     Attributes:
-        vacuous: Why the run proves nothing even if all checks pass, or "".
+        vacuous_reason: Why the run proves nothing even if all checks pass, or "".
         witness: If the workload's checker found a violation, the operations that prove it.
         notes: Advice and remarks for the report.
-        metrics: Measurements by name, such as "server_messages_per_op". A name ends with its unit if it has one.
+        metrics: Measurements by name, such as "latency_p99_ms". A name ends with its unit if it has one.
     """
 
     at_us: Micros
-    vacuous: str = ""
+    vacuous: str = msgspec.field(default="", name="vacuous")
     witness: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     metrics: dict[str, float] = {}

@@ -33,7 +33,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     """The observed state of a lab of user-supplied nodes. Sequences are oldest first.
 
     Attributes:
-        failure: The error message if `phase` is `FAILED`.
+        failure: The error message if `phase` is `PHASE_FAILED`.
         started_us: When the workload started, which is time zero of scripts; 0 before that.
         messages: The newest messages, by ID.
         held: The messages that are held now, by ID, even if `messages` no longer has them.
@@ -107,6 +107,6 @@ def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
 
 
 def without_backlog(traffic: TrafficView) -> TrafficView:
-    """Keep only the last few stderr lines and messages, so that the state is small enough to send in one frame."""
+    """Keep only the last few stderr lines and messages, so that the state is small enough for one protocol message."""
     stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
     return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))

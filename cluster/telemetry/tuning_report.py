@@ -14,7 +14,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.capped_list import CappedList
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, TuningPeriod, VerdictView
+from cluster.telemetry.view import ClusterView, SuspicionOutcome, TuningPeriod, VerdictView
 
 PERIODS_REPORTED_MAX = 200
 
@@ -50,18 +50,18 @@ class TuningReport:
             last.ended_lab_us = began_lab_us
         self.periods.append(_PeriodCounts(period, began_lab_us))
 
-    def record_suspicion(self, verdict: VerdictView) -> None:
-        """Count a suspicion, which `verdict` classifies as false or correct, in the period in which it was raised."""
+    def record_suspicion(self, suspicion: VerdictView) -> None:
+        """Count a suspicion, which `suspicion` classifies as false or correct, in the period in which it was raised."""
         # The suspicion may arrive here after the next period has started.
-        counts = next((item for item in reversed(self.periods.items) if item.period.since_us <= verdict.at_us), None)
-        if counts is None or (counts.ended_us is not None and counts.ended_us <= verdict.at_us):
+        counts = next((item for item in reversed(self.periods.items) if item.period.since_us <= suspicion.at_us), None)
+        if counts is None or (counts.ended_us is not None and counts.ended_us <= suspicion.at_us):
             return  # in a period beyond the limit
-        if verdict.truth == "false":
+        if suspicion.truth == SuspicionOutcome.FALSE_POSITIVE:
             counts.false_suspicions += 1
         else:
             counts.detections += 1
-            counts.detection_total_us += verdict.detection_us
-            counts.detection_max_us = max(counts.detection_max_us, verdict.detection_us)
+            counts.detection_total_us += suspicion.detection_us
+            counts.detection_max_us = max(counts.detection_max_us, suspicion.detection_us)
 
     def document(self, view: ClusterView) -> list[dict[str, Any]]:
         """Return one JSON-compatible entry per period, oldest first."""

@@ -12,18 +12,20 @@ Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final, get_args
+from typing import Any, Final
 
 import msgspec
 
+from cluster.core.detect.events import VerdictChanged
 from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.gossip.messages import GossipMessage
+from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft import ready
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.gossip_trace import GossipTraceReport, is_plausible
+from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate, is_plausible
 from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.legacy import upgrade_report
 from cluster.telemetry.turns import FIELDS, TraceReport, Value
@@ -36,7 +38,7 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
         at_us: The time on the machine's clock.
         node_time_us: The time on the node's clock.
         input: The input that the node handled. A node's first traced turn has no input and only reports the initial
-            state. This field is then `turns.START` for a new process, or `turns.RECORD` if tracing began later.
+            state. This field is then `START` for a new process, or `TRACE_STARTED` if tracing began later.
         raft_state: The node's state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
         sent: The messages sent, each with its receiver.
         write_tokens: The tokens that identify the disk writes that the turn issued.
@@ -67,7 +69,7 @@ class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False
 class _EncodedTurn(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
     """The wire form of a `TurnReport`.
 
-    Inputs and protocol events have no msgspec tag, so each is stored with its class name (`input_type`, for the input).
+    Inputs and protocol events have no msgspec tag, so each is stored with a type name (`input_type`, for the input).
     """
 
     at_us: Micros
@@ -86,26 +88,45 @@ RawTurn = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Enco
 SENT_MESSAGES_INDEX: Final = 6  # in a `RawTurn`
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(tuple[_EncodedTurn | LossReport, ...])
-_INPUT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
-    kind.__name__: msgspec.msgpack.Decoder(kind)
-    for kind in (Tick, FromPeer, FromGossip, FromClient, FromClients, Persisted, Order, Met, Froze, Retune)
+# The names under which recordings store each type. They do not follow renames of the classes.
+_INPUT_TYPES: Final[dict[str, type]] = {
+    "Tick": Tick,
+    "Received": FromPeer,
+    "FromGossip": FromGossip,
+    "FromClient": FromClient,
+    "FromClients": FromClients,
+    "Persisted": Persisted,
+    "Order": Order,
+    "Met": Met,
+    "Froze": Froze,
+    "Retune": Retune,
 }
-_RAFT_EVENT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
-    kind.__name__: msgspec.msgpack.Decoder(kind)
-    for kind in (
-        ready.RoleChanged,
-        ready.VoteDecided,
-        ready.VoteHeard,
-        ready.Truncated,
-        ready.StorageStalled,
-        ready.SnapshotTaken,
-        ready.SnapshotInstalled,
-        ready.MembershipChanged,
-    )
+_RAFT_EVENT_TYPES: Final[dict[str, type]] = {
+    "RoleChanged": ready.RoleChanged,
+    "VoteDecided": ready.VoteDecided,
+    "VoteHeard": ready.VoteHeard,
+    "Truncated": ready.Truncated,
+    "StorageStalled": ready.StorageStalled,
+    "SnapshotTaken": ready.SnapshotTaken,
+    "SnapshotInstalled": ready.SnapshotInstalled,
+    "MembershipChanged": ready.MembershipChanged,
 }
-_GOSSIP_EVENT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
-    kind.__name__: msgspec.msgpack.Decoder(kind) for kind in get_args(GossipTraceReport)
+_GOSSIP_EVENT_TYPES: Final[dict[str, type]] = {
+    "GossipUpdate": GossipUpdate,
+    "DetectorUpdate": DetectorUpdate,
+    "VerdictChanged": VerdictChanged,
+    "RumourReceived": RumourReceived,
 }
+_STORED_NAMES: Final = {kind: name for name, kind in (_INPUT_TYPES | _RAFT_EVENT_TYPES | _GOSSIP_EVENT_TYPES).items()}
+
+
+def _build_decoders(types: dict[str, type]) -> dict[str, msgspec.msgpack.Decoder[Any]]:
+    return {name: msgspec.msgpack.Decoder(kind) for name, kind in types.items()}
+
+
+_INPUT_DECODERS: Final = _build_decoders(_INPUT_TYPES)
+_RAFT_EVENT_DECODERS: Final = _build_decoders(_RAFT_EVENT_TYPES)
+_GOSSIP_EVENT_DECODERS: Final = _build_decoders(_GOSSIP_EVENT_TYPES)
 
 
 def capture_turn(
@@ -118,10 +139,10 @@ def capture_turn(
     events: Sequence[TraceReport] = (),
 ) -> RawTurn:
     """Capture a turn as a plain tuple, for `encode_turn_reports`. The arguments are the fields of `TurnReport`."""
-    kind = input if isinstance(input, str) else type(input).__name__
+    kind = input if isinstance(input, str) else _STORED_NAMES[type(input)]
     if not events:
         return ("t", at_us, node_time_us, kind, input, raft_state, sent, write_tokens, ())
-    named = [(type(report).__name__, report) for report in events]
+    named = [(_STORED_NAMES[type(report)], report) for report in events]
     raft_reports = [report for report in named if report[0] not in _GOSSIP_EVENT_DECODERS]
     gossip_reports = [report for report in named if report[0] in _GOSSIP_EVENT_DECODERS]
     return ("t", at_us, node_time_us, kind, input, raft_state, sent, write_tokens, raft_reports, gossip_reports)

@@ -3,14 +3,11 @@
 The main record is a *turn*: one node's handling of one input. For example, n2 receives a vote request, changes its vote
 and sends a response. Other records describe lost messages, faults and gaps in the trace.
 
-Records are grouped into numbered *steps*; step 0 is the initial state. A step usually has one turn, but the step in
-which a fault starts may have none, and the step in which a paused node resumes may have several.
+A record's `step` is its position on the debugger's timeline, where 0 is the initial state. A step usually has one turn.
+It may have none if a fault starts, or several if a paused node resumes.
 
 Every message, timer, disk write and request gets an increasing number when it is created. A turn stores the number of
-the one that triggered it, so causality is never inferred from timestamps.
-
-A built-in node reports its own turns. A user-supplied node does not, so its turns are *observed*: inferred from the
-messages that it sends and receives.
+its input, so causality is never inferred from timestamps.
 """
 
 from __future__ import annotations
@@ -57,26 +54,23 @@ from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, Observ
 Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport
 
-# The node fields whose changes a turn records. Times exclude the node's clock skew.
-# - `durable_index`: the index of the last persisted entry
-# - `election_due_us`: the election timer's deadline
-# - `leader_heard_us`: the time of the last contact with a leader
-FIELDS: Final = (
-    "role",
-    "term",
-    "vote",
-    "leader",
-    "commit",
-    "applied",
-    "last_index",
-    "last_term",
-    "durable_index",
-    "election_due_us",
-    "leader_heard_us",
-    "first_index",
-)
-# The field values before a node's first turn.
-INITIAL_FIELD_VALUES: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
+# The node fields whose changes a turn records, with their values before the first turn. Times exclude clock skew.
+_INITIAL_VALUE_BY_FIELD: Final[dict[str, Value]] = {
+    "role": "follower",
+    "term": 0,
+    "vote": None,
+    "leader": None,
+    "commit": 0,
+    "applied": 0,
+    "last_index": 0,
+    "last_term": 0,
+    "durable_index": 0,  # the index of the last persisted entry
+    "election_due_us": None,  # the election timer's deadline
+    "leader_heard_us": None,  # the time of the last contact with a leader
+    "first_index": 1,
+}
+FIELDS: Final = tuple(_INITIAL_VALUE_BY_FIELD)
+INITIAL_FIELD_VALUES: Final[tuple[Value, ...]] = tuple(_INITIAL_VALUE_BY_FIELD.values())
 
 
 # The structs below contain no reference cycles, so the garbage collector need not track them (`gc=False`).
@@ -88,7 +82,7 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
     at_us: Micros
     sender: NodeId
     receiver: NodeId
-    kind: str  # of MESSAGE_KINDS
+    kind: str  # one of `input_kinds.MESSAGE_KINDS`
     message: RaftMessage | GossipMessage | ObservedMessage
 
     @property
@@ -144,7 +138,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     """The handling of one input by one node.
 
     Attributes:
-        input_kind: One of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
+        input_kind: A constant of `input_kinds`, such as `REQUEST_VOTE` or `TIMER`.
         trigger: The number of the message, timer, disk write or request that the node handled.
         writes: The IDs of the disk writes that the node started. A later `DISK` input has the ID of the last write that
             completed.
@@ -178,7 +172,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_observed(self) -> bool:
-        """Whether the turn was inferred from the messages of a user-supplied node."""
+        """Whether the turn was inferred from the messages of a user-supplied node, which reports no turns."""
         return isinstance(self.input, ObservedInput)
 
     @property
@@ -214,7 +208,7 @@ class GapCause(StrEnum):
 
 
 class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
-    """The trace lacks some turns of `node`. Its state is unknown until a turn of the kind `RECORD` or `START`."""
+    """The trace lacks some turns of `node`. Its state is unknown until its next `TRACE_STARTED` or `START` input."""
 
     step: int
     node: NodeId

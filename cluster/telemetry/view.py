@@ -1,21 +1,16 @@
-"""Defines `ClusterView`, the immutable state of a lab at one moment. Every screen is drawn from it.
+"""`ClusterView`, the immutable state of a lab at one moment. Every screen is drawn from it.
 
 A view is built from events, and only by `fold(view, event)`. It stores each node's actual state separately from its
 reported state. For example, after n1 is killed, its process is "down", while its last report may still say that it is
 the leader. Every collection in a view is bounded and keeps its newest items.
 
-Timestamps are in *machine time*, the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while
-the user freezes the lab and runs slower in slow motion.
-
-Terms:
-- A *freeze* stops the whole lab, whereas a *pause* is a fault that stops one node.
-- A *client* is a process that is attached to the lab, such as a dashboard. It is not a client of the workload.
-- A *verdict* is a failure detector's decision to start or stop suspecting a peer.
-- A *tuning* is a set of gossip and failure detector settings, which the `tune` command changes.
+Timestamps are read from the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while the user
+freezes the lab and runs slower in slow motion.
 """
 
 from __future__ import annotations
 
+from enum import StrEnum
 from functools import lru_cache
 
 import msgspec
@@ -74,11 +69,12 @@ class NodeView(msgspec.Struct, frozen=True):
     epoch: int = 0  # incremented for each process started for this node
     since_us: Micros = 0  # when the process entered that state
     reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
-    side: int = 0  # the index of the node's group in `ClusterView.sides`; 0 without a partition
+    side: int = 0  # the index of the node's side in `ClusterView.sides`; 0 without a partition
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
-    frozen_us: Micros = 0  # the length of the last pause (not freeze) that the node detected from a jump in its clock
+    # Its length, as the node measured it from a jump in its clock.
+    frozen_us: Micros = msgspec.field(default=0, name="frozen_us")
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
     # The node's counts of dropped messages, by peer, when the current partition started.
@@ -115,24 +111,29 @@ class LeaderTerm(msgspec.Struct, frozen=True):
     reason: str = msgspec.field(default="", name="why")
 
 
+class SuspicionOutcome(StrEnum):
+    """How a failure detector's decision compares with the real state of the peer. The values appear in JSON reports."""
+
+    CORRECT = "true"  # the peer was down, paused or unreachable
+    FALSE_POSITIVE = "false"  # the peer was healthy
+    CLEARED = "cleared"  # the suspicion ended
+
+
 class VerdictView(msgspec.Struct, frozen=True):
-    """A decision by the failure detector of `observer`, compared with the real state of the peer `subject`.
+    """The failure detector of the node `observer` started or stopped suspecting the peer `subject`.
 
     Attributes:
-        convicted: True if the observer started suspecting the peer, and False if it stopped.
         phi_tenths: The detector's suspicion level φ, in tenths.
-        truth: "true" if the suspected peer was down, paused or unreachable, "false" if it was healthy, and "cleared" if
-            the suspicion ended.
         detection_us: The detection latency of a correct suspicion.
     """
 
     at_us: Micros
     observer: NodeId
     subject: NodeId
-    convicted: bool
+    convicted: bool = msgspec.field(name="convicted")
     phi_tenths: int
     detector: str
-    truth: str
+    truth: SuspicionOutcome = msgspec.field(name="truth")
     detection_us: Micros = msgspec.field(name="late_us")
 
 
@@ -172,7 +173,7 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
     """A change in the speed of lab time.
 
     Attributes:
-        since_us: The machine time of the change.
+        since_us: The time of the change on the host's clock.
         lab_us: The lab time of the change.
         pace: The new speed: 1 is real time, and 0 is frozen.
     """
@@ -213,7 +214,7 @@ class Connectivity(msgspec.Struct, frozen=True, array_like=True):
     """The state of the network from `since_us` until it next changes.
 
     Attributes:
-        sides: The groups of nodes that a partition separates. A healthy network has one group.
+        sides: The nodes on each side of a partition. A healthy network has one side.
         cannot_send: The nodes whose outgoing links are all blocked.
         cannot_receive: The nodes whose incoming links are all blocked.
     """
@@ -245,20 +246,21 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ClusterView(msgspec.Struct, frozen=True):
-    """The state behind every screen. `now_us` is the newest event time, and does not advance while `frozen`."""
+    """The state behind every screen."""
 
     lab: LabOpened | None = None  # the lab's configuration; None before the first event
-    now_us: Micros = 0
+    now_us: Micros = 0  # the displayed time: that of the newest event before any current freeze
     nodes: dict[NodeId, NodeView] = {}
-    group: MembershipReported | None = None  # the newest cluster membership that a leader reported
-    plan: FaultPlan = FaultPlan()
-    sides: tuple[tuple[NodeId, ...], ...] = ()  # the groups of nodes that partitions separate
+    # The newest cluster membership that a leader reported.
+    group: MembershipReported | None = msgspec.field(default=None, name="group")
+    plan: FaultPlan = FaultPlan()  # the combined effect of the active link, clock and disk faults
+    sides: tuple[tuple[NodeId, ...], ...] = ()  # the nodes on each side of a partition; one side if there is none
     faults: dict[int, FaultView] = {}  # the active faults, by ID
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
     leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
     votes: tuple[VoteReported, ...] = ()
-    verdicts: tuple[VerdictView, ...] = ()  # failure detector decisions
+    verdicts: tuple[VerdictView, ...] = msgspec.field(default=(), name="verdicts")
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None  # the workload's latest totals and latency
     acked: AckedCounted | None = None  # the latest verification of the acknowledged writes
@@ -266,40 +268,40 @@ class ClusterView(msgspec.Struct, frozen=True):
     checks: dict[str, CheckStatusChanged] = msgspec.field(default_factory=dict, name="lights")
     log: tuple[LogLine, ...] = ()
     log_total: int = 0  # the number of lines ever logged, including those that `log` no longer holds
-    series: tuple[Sample, ...] = ()  # recent metrics, for the sparklines
+    series: tuple[Sample, ...] = msgspec.field(default=(), name="series")  # for the sparklines
     frozen: bool = False
-    clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # the names of the attached clients
+    clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # such as dashboards, by name
     last_command: str = ""
-    last_answer: str = ""  # the response to `last_command`
+    last_answer: str = msgspec.field(default="", name="last_answer")  # the response to `last_command`
     last_ok: bool = True  # whether `last_command` succeeded
-    lost: int = 0  # the number of telemetry events that are known to be missing
-    closed: str = ""  # why the lab ended, "" while it runs
-    clean: bool = True  # whether the shutdown was orderly
-    totals: Totals = Totals()  # the counters at the last sample in `series`
+    lost: int = msgspec.field(default=0, name="lost")
+    closed: str = msgspec.field(default="", name="closed")  # "" while the lab runs
+    clean: bool = msgspec.field(default=True, name="clean")
+    totals: Totals = Totals()  # the counters at the last of `samples`
     speeds: tuple[Speed, ...] = ()  # changes in the speed of lab time, oldest first
-    # "role leader" if the lab will freeze when the next leader is elected, and otherwise "".
+    # `ON_NEW_LEADER` if the lab will freeze when the next leader is elected, and otherwise "".
     freeze_condition: str = msgspec.field(default="", name="until")
     commit_progress: CommitProgress = msgspec.field(default=CommitProgress(), name="waiting")
     freeze_duration_us: Micros = msgspec.field(default=0, name="stood_us")  # duration of the current freeze
-    operators: tuple[str, ...] = ()  # the attached clients (`clients`) that may send commands
-    kept: bool = False  # whether the lab keeps running after the last operator detaches
+    operators: tuple[str, ...] = ()  # the attached clients that may send commands
+    kept: bool = msgspec.field(default=False, name="kept")  # after the last operator detaches
     faults_total: int = 0  # including those that `past_faults` no longer holds
     leader_terms_total: int = 0  # including those that `leader_terms` no longer holds
     tunings: tuple[TuningPeriod, ...] = ()  # oldest first
     undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by reporting node, oldest first
     process_changes: tuple[ProcessChange, ...] = ()  # oldest first
-    partitions: tuple[Connectivity, ...] = ()  # oldest first
-    traffic: TrafficView = TrafficView()  # empty unless `is_own`
+    partitions: tuple[Connectivity, ...] = msgspec.field(default=(), name="partitions")  # oldest first
+    traffic: TrafficView = TrafficView()  # empty unless `has_user_nodes`
 
     @property
     def is_own(self) -> bool:
-        """Whether the lab runs a user's own nodes instead of the built-in ones."""
+        """Whether the lab runs user-supplied nodes instead of the built-in ones."""
         return self.lab is not None and self.lab.kind == OWN
 
     @property
     def servers(self) -> tuple[ServerInfo, ...]:
-        """The real servers, such as etcd, that the lab runs as its nodes. If there are any, `is_own` is true."""
+        """The real servers, such as etcd, that the lab runs as its nodes. They count as user-supplied nodes."""
         return () if self.lab is None else self.lab.servers
 
     def name_of(self, node: NodeId) -> str:
@@ -323,13 +325,13 @@ class ClusterView(msgspec.Struct, frozen=True):
         return next((event for event in reversed(self.undoable_tunings) if event.by == client), None)
 
     def tuning_at(self, at_us: Micros) -> Tuning | None:
-        """Return the settings that were in force at a machine time, or the oldest known ones for an earlier time."""
+        """Return the settings that were in force at `at_us`, or the oldest known ones for an earlier time."""
         started = [period for period in self.tunings if period.since_us <= at_us] or self.tunings[:1]
         return started[-1].tuning if started else None
 
     @property
     def latest_event_us(self) -> Micros:
-        """The newest event time, including during a freeze."""
+        """The time of the newest event. It is ahead of `now_us` during a freeze."""
         return self.now_us + self.freeze_duration_us
 
 

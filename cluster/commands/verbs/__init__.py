@@ -1,7 +1,10 @@
-"""The table of all verbs (command names). Each submodule declares the types, parsers and help of related commands.
+"""The tables of verbs (command names). Each submodule declares the types, parsers and help of related commands.
 
-In a submodule, a function such as `_parse_crash` parses the arguments of that verb. A command's `canonical` method
-formats the command as text again; `cluster.commands.command.BaseCommand` documents this and the other shared methods.
+A verb has a *stored name*, which events and files use, and possibly other *spellings*. For example, "partition" is the
+displayed spelling of the verb that is stored as "cut".
+
+In a submodule, a function such as `_parse_crash` parses the arguments of that verb. `BaseCommand` documents the methods
+that all commands share, such as `canonical`, which formats a command as text again.
 
 Invariant: the example in each verb's help is a valid command.
 """
@@ -25,6 +28,7 @@ from cluster.commands.verbs import (
     settings,
 )
 
+# The verbs of a lab of built-in nodes.
 VERBS: tuple[Verb, ...] = (
     *network.VERBS,
     *processes.VERBS,
@@ -57,7 +61,7 @@ def verb_at(line: str) -> Verb | None:
 
 
 def display_command(text: str) -> str:
-    """Replace a command's stored verb with its display name: `cut n1 | n2` -> `partition n1 | n2`.
+    """Replace a command's stored name with its displayed spelling: `cut n1 | n2` -> `partition n1 | n2`.
 
     `text` may also be a verb alone, or have a timing prefix such as `at 3`. The result parses to the same command. Text
     that is not a command is returned unchanged.

@@ -5,7 +5,10 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.quantities import read_ops_rate
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import READ_MODES
@@ -92,7 +95,7 @@ VERBS = (
         read=_parse_put,
         usage="put K V",
         group="data",
-        danger="none",
+        danger=DANGER_NONE,
         help="Write a key through a client.",
         example="put color blue",
     ),
@@ -102,7 +105,7 @@ VERBS = (
         read=_parse_get,
         usage="get K [linearizable|lease|serializable]",
         group="data",
-        danger="none",
+        danger=DANGER_NONE,
         words=READ_MODES,
         help="Read a key through a client.",
         example="get color",
@@ -112,7 +115,7 @@ VERBS = (
         read=_parse_workload,
         usage="workload on|off|RATE",
         group="data",
-        danger="none",
+        danger=DANGER_NONE,
         words=("on", "off"),
         help="Start or stop the clients, or set their total rate in operations per second.",
         example="workload 40",

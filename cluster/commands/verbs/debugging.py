@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import invalid_word
 
 
@@ -30,7 +33,7 @@ VERBS = (
         read=_parse_messages,
         usage="messages on|off",
         group="lab",
-        danger="none",
+        danger=DANGER_NONE,
         words=("on", "off"),
         help="Also record all messages between nodes, for `faultline debug`.",
         example="messages on",

@@ -7,12 +7,17 @@ fault can be triggered.
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.normalization import match_name
 from cluster.commands.quantities import write_duration
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    DANGER_MEMORY_LOSS,
+    Verb,
+)
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import Micros
 
@@ -25,12 +30,19 @@ _COUNT = re.compile(r"[1-9][0-9]{0,3}\Z")
 _FIELD_FILTER = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
 
-class ResponseCommand(BaseCommand, frozen=True):
-    """A fault on the responses to the next `hits` calls from `caller` to `callee`. The calls still take effect.
+class CallFilter(NamedTuple):
+    """Selects the next `hits` calls. If `field` names a request field, it does so once for each of the `values`.
 
-    If `field` is set, the fault affects a call only if that field of the request has one of `values`. It then affects
-    `hits` calls for each of the values.
+    For example, `2 payment=p-01,p-02` selects four calls.
     """
+
+    hits: int = 1
+    field: str = ""
+    values: tuple[str, ...] = ()
+
+
+class ResponseCommand(BaseCommand, frozen=True):
+    """A fault on the responses to calls from `caller` to `callee`. The calls still take effect."""
 
     caller: str
     callee: str
@@ -41,7 +53,7 @@ class ResponseCommand(BaseCommand, frozen=True):
 
 
 class DropResponse(ResponseCommand, frozen=True):
-    """Drops the responses."""
+    """Drops the responses. The last three fields are those of a `CallFilter`."""
 
     hits: int = 1
     field: str = ""
@@ -55,7 +67,7 @@ class DropResponse(ResponseCommand, frozen=True):
 
 
 class HoldResponse(ResponseCommand, frozen=True):
-    """Delays the responses by `hold_us`."""
+    """Delays the responses by `hold_us`. The last three fields are those of a `CallFilter`."""
 
     hold_us: Micros
     hits: int = 1
@@ -143,8 +155,8 @@ def _take_process(line: Line) -> str:
     return atoms[0]
 
 
-def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
-    """Parse the trailing `[N] [FIELD=V,V]` into (hits, field, values)."""
+def _parse_call_filter(line: Line) -> CallFilter:
+    """Parse the trailing `[N] [FIELD=V,V]`."""
     hits = 1
     if line.words and line.words[0].text.isdigit():
         word = line.words.pop(0)
@@ -152,14 +164,14 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
             raise invalid_word(word, f"a number of calls from 1 to {HITS_MAX}")
         hits = int(word.text)
     if not line.words:
-        return hits, "", ()
+        return CallFilter(hits)
     word = line.words.pop(0)
     found = _FIELD_FILTER.match(word.text)
     values = tuple(value.strip() for value in found[2].split(",")) if found is not None else ()
     if found is None or not all(values):
         raise invalid_word(word, "a number of calls, or FIELD=VALUE such as payment=p-01")
     line.expect_end()
-    return hits, found[1], values
+    return CallFilter(hits, found[1], values)
 
 
 def _parse_drop_response(line: Line) -> DropResponse:
@@ -217,7 +229,7 @@ VERBS = (
         help="Drop the responses to the next N calls from A to B; the calls still take effect.",
         undo="stop dropping responses",
         example="drop-response checkout > payd 3",
-        words=("T", ">"),
+        words=(ANY_TARGET, ">"),
     ),
     Verb(
         verb="hold-response",
@@ -227,14 +239,14 @@ VERBS = (
         help="Delay the responses to the next N calls from A to B.",
         undo="stop delaying responses",
         example="hold-response checkout > payd 800ms",
-        words=("T", ">"),
+        words=(ANY_TARGET, ">"),
     ),
     Verb(
         verb="arm",
         read=_parse_arm,
         usage="arm FAILPOINT@P pause 2s | crash [8s] | term [8s] | delay 80ms",
         group="process",
-        danger="residue",
+        danger=DANGER_MEMORY_LOSS,
         help="Pause, crash, terminate or delay P when it next reaches the failpoint.",
         undo="resume or restart the process",
         example="arm pay.before_charge@w1 pause 2s",
@@ -245,7 +257,7 @@ VERBS = (
         read=_parse_type,
         usage="type EDITOR TEXT",
         group="process",
-        danger="residue",
+        danger=DANGER_MEMORY_LOSS,
         help="Insert text at the cursor in one of the incident's editors.",
         undo="typed text cannot be undone",
         example="type alice hello there",

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    DANGER_NONE,
+    Verb,
+)
 
 
 class Keep(BaseCommand, frozen=True):
@@ -19,7 +22,7 @@ VERBS = (
         read=lambda line: line.end_with(Keep()),
         usage="keep",
         group="lab",
-        danger="none",
+        danger=DANGER_NONE,
         help="Keep the lab running after all clients detach, like --keep.",
         example="keep",
     ),

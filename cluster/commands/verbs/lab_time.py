@@ -8,7 +8,12 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.quantities import read_number
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    DANGER_NONE,
+    DANGER_REVERSIBLE,
+    Verb,
+)
 from cluster.commands.verbs.processes import Resume
 from cluster.commands.words import ParseError, invalid_word
 from cluster.core.errors import UsageError
@@ -105,7 +110,7 @@ VERBS = (
         read=lambda line: line.end_with(Freeze()),
         usage="freeze",
         group="lab",
-        danger="reversible",
+        danger=DANGER_REVERSIBLE,
         undo="resume the lab",
         help="Freeze all nodes, clients and clocks to inspect the cluster.",
         example="freeze",
@@ -117,8 +122,8 @@ VERBS = (
         read=_parse_resume,
         usage="resume [T]",
         group="lab",
-        danger="none",
-        words=("T",),
+        danger=DANGER_NONE,
+        words=(ANY_TARGET,),
         help="Resume the frozen lab, or resume the paused targets T (SIGCONT).",
         example="resume",
     ),
@@ -127,7 +132,7 @@ VERBS = (
         read=_parse_run_to,
         usage="to role leader",
         group="lab",
-        danger="reversible",
+        danger=DANGER_REVERSIBLE,
         words=("role", "leader"),
         undo="cancel with 'resume'",
         help="Run until the next leader is elected, then freeze the lab.",
@@ -138,7 +143,7 @@ VERBS = (
         read=_parse_pace,
         usage="pace 1|1/2|1/4|1/10|slower|faster",
         group="lab",
-        danger="none",
+        danger=DANGER_NONE,
         words=("slower", "faster", *PACES),
         help="Run the lab in slow motion, to see brief states such as two leaders.",
         example="pace 1/4",

@@ -8,7 +8,10 @@ from __future__ import annotations
 from cluster.commands.command import NodeCommand, duration_suffix
 from cluster.commands.line_reader import Line, invalid_quantity, parse_duration_word, take_targets
 from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    Verb,
+)
 from cluster.commands.words import invalid_word
 from cluster.core.types import SECOND, Micros, NodeId
 
@@ -88,7 +91,7 @@ VERBS = (
         usage="skew T +500ms",
         group="clock",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Step the nodes' clocks forward or back.",
         undo="remove the clock skew",
         example="skew n2 +500ms",
@@ -99,7 +102,7 @@ VERBS = (
         usage="drift T 1.02",
         group="clock",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Run the nodes' clocks faster (factor above 1) or slower.",
         undo="restore the normal clock rate",
         example="drift n2 1.02",
@@ -110,7 +113,7 @@ VERBS = (
         usage="disk T slow 200ms | hang | fail",
         group="disk",
         lasts=True,
-        words=("T", *DISK_MODES),
+        words=(ANY_TARGET, *DISK_MODES),
         help="Make the nodes' disks slow, hang or fail.",
         undo="restore the disks",
         example="disk leader hang",

@@ -5,7 +5,12 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand, NodeCommand
 from cluster.commands.line_reader import Line, parse_target_list, take_targets
 from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_NON_VOTER,
+    ANY_TARGET,
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
@@ -111,8 +116,8 @@ VERBS = (
         read=_parse_transfer,
         usage="transfer T",
         group="protocol",
-        words=("T",),
-        danger="none",
+        words=(ANY_TARGET,),
+        danger=DANGER_NONE,
         help="Transfer leadership to T.",
         example="transfer followers.1",
     ),
@@ -121,7 +126,7 @@ VERBS = (
         read=_parse_add,
         usage="add N [learner]",
         group="protocol",
-        words=("N", "learner"),
+        words=(ANY_NON_VOTER, "learner"),
         help="Add N as a voter (once it has caught up) or as a learner. Starts N if it is new.",
         undo="remove the node",
         example="add n6",
@@ -131,7 +136,7 @@ VERBS = (
         read=_parse_remove,
         usage="remove T",
         group="protocol",
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Remove nodes from the cluster membership; their processes keep running.",
         undo="add the nodes again",
         example="remove n3",
@@ -141,7 +146,7 @@ VERBS = (
         read=_parse_replace,
         usage="replace T N",
         group="protocol",
-        words=("T", "N"),
+        words=(ANY_TARGET, ANY_NON_VOTER),
         help="Replace voter T with N in one membership change (joint consensus).",
         undo="swap the nodes back",
         example="replace n3 n6",
@@ -152,7 +157,7 @@ VERBS = (
         read=_parse_rumour,
         usage="rumor [TEXT]",
         group="protocol",
-        danger="none",
+        danger=DANGER_NONE,
         help="Send a rumor to one node and watch it spread by gossip.",
         example="rumor deploy v2",
     ),

@@ -30,7 +30,10 @@ from cluster.commands.quantities import (
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Targets, format_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    Verb,
+)
 from cluster.commands.words import invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
@@ -344,7 +347,7 @@ REJECT = Verb(
     help="Reset the connections between the sides, and refuse new ones.",
     undo="accept connections again",
     example="reject leader | rest",
-    words=("T", "|"),
+    words=(ANY_TARGET, "|"),
 )
 
 VERBS = (
@@ -359,7 +362,7 @@ VERBS = (
         help="Split the network into sides, or drop only the messages from A to B.",
         undo="restore connectivity",
         example="partition leader | rest",
-        words=("T", *PARTITION_SHAPES, "|", ">"),
+        words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">"),
     ),
     Verb(
         verb="isolate",
@@ -367,7 +370,7 @@ VERBS = (
         usage="isolate T",
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Partition each target from all other nodes.",
         undo="restore connectivity",
         example="isolate leader for 5s",
@@ -379,7 +382,7 @@ VERBS = (
         read=_parse_latency,
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         usage="latency A>B 80ms [±20ms] · latency T 80ms",
         help="Delay messages from A to B, or all messages to and from T.",
         undo="remove the added latency",
@@ -391,7 +394,7 @@ VERBS = (
         usage="loss T 20% · loss A>B 20%",
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Drop this percentage of messages.",
         undo="stop dropping messages",
         example="loss all 20%",
@@ -403,7 +406,7 @@ VERBS = (
         usage="dup T 5% · dup A>B 5%",
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Deliver this percentage of messages twice.",
         undo="stop duplicating messages",
         example="dup all 5%",
@@ -414,7 +417,7 @@ VERBS = (
         usage="reorder T 10% · reorder A>B 10%",
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Deliver this percentage of messages out of order.",
         undo="stop reordering messages",
         example="reorder followers 10%",
@@ -425,7 +428,7 @@ VERBS = (
         usage="throttle A>B 64kB/s · throttle T 64kB/s",
         group="network",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Limit the bandwidth between nodes.",
         undo="remove the bandwidth limit",
         example="throttle leader 64kB/s",

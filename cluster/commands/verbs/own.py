@@ -1,9 +1,6 @@
-"""The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
+"""The verbs that each kind of lab with user-supplied nodes (`faultline own`) accepts.
 
-There are two kinds of user-supplied nodes. *Message nodes* exchange JSON messages through faultline's router. *Servers*
-are programs, such as etcd, that connect to each other over TCP.
-
-The built-in lab never imports this module, so its commands are not part of `model.Command`.
+*Message nodes* exchange JSON messages through faultline. *Servers*, such as etcd, connect to each other over TCP.
 """
 
 from __future__ import annotations
@@ -47,7 +44,7 @@ BUILT_IN_ONLY = frozenset(
     )
 )
 
-# Every verb that a lab of message nodes accepts, except `DUPLICATE`.
+# In help order.
 VERBS = (*(verb for verb in LAB_VERBS if verb.verb not in BUILT_IN_ONLY), *OWN_VERBS)
 BY_SPELLING = {spelling: verb for verb in VERBS for spelling in verb.spellings}
 
@@ -56,10 +53,11 @@ MESSAGE_NODES_ONLY = frozenset(
     ("loss", "dup", "reorder", *(verb.verb for verb in OWN_VERBS if verb.group == "messages"))
 )
 
-# Every verb that a lab of servers accepts.
+_SHARED_VERBS = tuple(verb for verb in VERBS if verb.verb not in MESSAGE_NODES_ONLY)
+# Only servers accept `reject`. Help lists it as the last of the network faults, which come first.
 SERVER_VERBS = (
-    *(verb for verb in VERBS if verb.group == REJECT.group and verb.verb not in MESSAGE_NODES_ONLY),
+    *(verb for verb in _SHARED_VERBS if verb.group == REJECT.group),
     REJECT,
-    *(verb for verb in VERBS if verb.group != REJECT.group and verb.verb not in MESSAGE_NODES_ONLY),
+    *(verb for verb in _SHARED_VERBS if verb.group != REJECT.group),
 )
 SERVER_BY_SPELLING = {spelling: verb for verb in SERVER_VERBS for spelling in verb.spellings}

@@ -7,7 +7,13 @@ from __future__ import annotations
 
 from cluster.commands.command import NodeCommand, duration_suffix
 from cluster.commands.line_reader import Line, take_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    DANGER_DATA_LOSS,
+    DANGER_MEMORY_LOSS,
+    DANGER_NONE,
+    Verb,
+)
 from cluster.core.types import Micros, NodeId
 
 
@@ -87,7 +93,7 @@ VERBS = (
         usage="pause T [2s]",
         group="process",
         lasts=True,
-        words=("T",),
+        words=(ANY_TARGET,),
         help="Pause the processes (SIGSTOP), like a long GC pause or a stalled VM.",
         undo="resume with SIGCONT",
         example="pause leader 2s",
@@ -99,8 +105,8 @@ VERBS = (
         usage="crash T",
         group="process",
         lasts=True,
-        words=("T",),
-        danger="residue",
+        words=(ANY_TARGET,),
+        danger=DANGER_MEMORY_LOSS,
         help="Kill the processes (SIGKILL); only data on disk survives.",
         undo="restart from disk",
         example="crash leader",
@@ -111,8 +117,8 @@ VERBS = (
         read=_parse_restart,
         usage="restart T",
         group="process",
-        words=("T",),
-        danger="none",
+        words=(ANY_TARGET,),
+        danger=DANGER_NONE,
         help="Restart crashed processes from their data on disk.",
         example="restart n3",
     ),
@@ -121,8 +127,8 @@ VERBS = (
         read=_parse_wipe,
         usage="wipe T",
         group="process",
-        words=("T",),
-        danger="data",
+        words=(ANY_TARGET,),
+        danger=DANGER_DATA_LOSS,
         help="Erase the disks of crashed nodes: log, term and vote.",
         example="wipe n3",
     ),

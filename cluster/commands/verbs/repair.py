@@ -12,7 +12,13 @@ from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, starts_with_target, take_targets
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_FAULT_ID,
+    ANY_TARGET,
+    DANGER_DATA_LOSS,
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import invalid_word
 
 _FAULT_ID = re.compile(r"#?([0-9]{1,9})\Z")
@@ -78,8 +84,8 @@ VERBS = (
         read=_parse_heal,
         usage="heal [ID … | T]",
         group="repair",
-        words=("ID", "T"),
-        danger="none",
+        words=(ANY_FAULT_ID, ANY_TARGET),
+        danger=DANGER_NONE,
         help="End the faults with these IDs, all faults on T, or all faults.",
         example="heal",
     ),
@@ -88,7 +94,7 @@ VERBS = (
         read=_parser_without_arguments(Undo()),
         usage="undo",
         group="repair",
-        danger="none",
+        danger=DANGER_NONE,
         help="Revert your most recent fault or tuning change.",
         example="undo",
     ),
@@ -97,7 +103,7 @@ VERBS = (
         read=_parser_without_arguments(Reset()),
         usage="reset",
         group="repair",
-        danger="data",
+        danger=DANGER_DATA_LOSS,
         help="Reset the cluster: heal all faults, revert all tuning, erase all disks and restart all nodes.",
         example="reset",
     ),

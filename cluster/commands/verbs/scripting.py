@@ -11,7 +11,11 @@ from cluster.commands.line_reader import Line, parse_duration_word, starts_with_
 from cluster.commands.quantities import write_duration
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import MS, Micros
 
@@ -182,9 +186,9 @@ VERBS = (
         read=_parse_expect,
         usage="expect [no] leader|writes within 2s · expect T [not] up for 5s",
         group="script",
-        danger="none",
+        danger=DANGER_NONE,
         example="expect leader within 2s",
-        words=("no", *CLUSTER_CONDITIONS, "T", "not", *NODE_STATES, "within", "for"),
+        words=("no", *CLUSTER_CONDITIONS, ANY_TARGET, "not", *NODE_STATES, "within", "for"),
         help="Fail the run unless the condition becomes true ('within') or stays true ('for').",
     ),
 )

@@ -9,9 +9,12 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS, find_field
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS, require_parameter
 from cluster.commands.tuning import TuningChange, parse_change
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    DANGER_REVERSIBLE,
+    Verb,
+)
 from cluster.core.errors import UsageError
 
 
@@ -41,7 +44,7 @@ def _parse_tune(line: Line) -> Tune:
         name = line.words.pop(0).text
         if line.words and (name.lower(), line.words[0].key) in (("acceptable", "pause"), ("fan", "out")):
             name += f"-{line.words.pop(0).text}"
-        field = find_field(name)
+        field = require_parameter(name)
         if field.name in changes:
             raise UsageError(f"{field.name} is given twice: give each field one value")
         value = line.take(f"a value for {field.name}: {field.valid_values}")
@@ -62,7 +65,7 @@ VERBS = (
         read=_parse_set,
         usage="set NAME VALUE",
         group="protocol",
-        danger="reversible",
+        danger=DANGER_REVERSIBLE,
         help="Change a protocol setting. Takes effect on each node at its next start.",
         example="set pre_vote off",
         undo="restore the old value and restart",
@@ -72,7 +75,7 @@ VERBS = (
         read=_parse_tune,
         usage="tune [FIELD VALUE …]",
         group="protocol",
-        danger="reversible",
+        danger=DANGER_REVERSIBLE,
         help=f"Tune all running nodes. Fields: {', '.join(TUNABLE_FIELDS)}.",
         example="tune threshold 12",
         undo="restore the previous values",

@@ -16,7 +16,11 @@ from cluster.commands.line_reader import Line, parse_duration_word, parse_target
 from cluster.commands.quantities import write_duration
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import Verb
+from cluster.commands.verb import (
+    ANY_TARGET,
+    DANGER_NONE,
+    Verb,
+)
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
@@ -256,11 +260,11 @@ def _decode_json(text: str, column: int) -> object:
 
 
 def _declare_verb(verb: str, usage: str, help: str, example: str, **options: object) -> Verb:
-    declared = Verb(verb=verb, usage=usage, help=help, example=example, group="messages", danger="none")
+    declared = Verb(verb=verb, usage=usage, help=help, example=example, group="messages", danger=DANGER_NONE)
     return replace(declared, **options)
 
 
-# The verbs that this module adds. Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
+# Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
 OWN_VERBS = (
     _declare_verb(
         "hold",
@@ -268,7 +272,7 @@ OWN_VERBS = (
         "Hold matching messages. The lab keeps running.",
         "hold request_vote from n1 times 2",
         read=lambda line: _parse_rule(line, Hold()),
-        words=("from", "to", "times", "off", "T"),
+        words=("from", "to", "times", "off", ANY_TARGET),
     ),
     _declare_verb(
         "break",
@@ -276,7 +280,7 @@ OWN_VERBS = (
         "Freeze the lab before a matching message is delivered.",
         "break on append_entries to n2",
         read=_parse_break,
-        words=("on", "from", "to", "times", "off", "T"),
+        words=("on", "from", "to", "times", "off", ANY_TARGET),
     ),
     _declare_verb(
         "deliver",
@@ -328,7 +332,8 @@ OWN_VERBS = (
     ),
 )
 
-# `dup` is also a link fault. The parser selects this form if the only argument is a message ID, or if there is none.
+# This verb is in no table, because `dup` is also a link fault. The parser selects it if the only argument is a message
+# ID, or if there is no argument.
 DUPLICATE = _declare_verb(
     "dup",
     "dup [ID]",

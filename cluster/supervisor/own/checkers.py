@@ -1,11 +1,8 @@
-"""Checks a run of a user's own nodes, and decides whether the run tested anything.
+"""Checks a run of user-supplied nodes (`faultline own`), and decides whether the run tested anything.
 
-The nodes are either programs that use the Maelstrom protocol, or servers such as etcd. A separate process, the
-*router*, carries their traffic and runs the clients. The checks use what the router observes, never a node's own
-assessment of its safety.
-
-The main check verifies the client history, for example for linearizability (see `history_checks`). The other checks are
-`PROTOCOL`, `NO_CRASHES`, `AVAILABILITY` and `ELECTION_SAFETY`. Each check's status is published as an event.
+The checks use what the *router* observes: the process that carries the nodes' traffic and runs the clients. The main
+check verifies the client history, for example for linearizability (see `history_checks`). The others are `PROTOCOL`,
+`NO_CRASHES`, `AVAILABILITY` and `ELECTION_SAFETY`.
 
 A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 """
@@ -24,14 +21,15 @@ from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
 from cluster.maelstrom.control import Problem, Severity
-from cluster.supervisor.checkers import LiveCheckers, Publish
+from cluster.supervisor.checkers import Checkers, Publish
+from cluster.supervisor.operation_stats import quantile
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
+from cluster.supervisor.own.partition_tracker import NEMESIS, PartitionTracker
 from cluster.telemetry.control import History
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
-from cluster.telemetry.script.results import repetition_client_name
 from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import RunChecked, TrafficCounted
 from cluster.telemetry.violations import ViolationDetail
@@ -41,26 +39,18 @@ NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
 
-# Each fault names its *issuer* in `FaultBegan.by`. This is the issuer of randomly injected faults.
-NEMESIS: Final = "nemesis"
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
-_PARTITION_KINDS = ("cut", "isolate", "reject")
 _CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
-# The `every` command injects a fault periodically. The issuer of such a fault starts with this prefix.
-_EVERY_CLIENT_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 # If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
 
 
-class OwnCheckers(LiveCheckers):
-    """The checks of one run.
-
-    The base class checks faultline's built-in nodes. This class reuses its operation counters, but none of its checks.
-    """
+class OwnCheckers(Checkers):
+    """The checks of a lab of user-supplied nodes."""
 
     def __init__(
         self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
@@ -76,9 +66,9 @@ class OwnCheckers(LiveCheckers):
         self._unsupported = ""
         self._terms_seen = 0
         self._traffic = TrafficCounted(0)
-        self._active_faults: dict[int, FaultBegan] = {}
-        self._partitions: dict[int, FaultBegan] = {}
-        self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
+        self._active_fault_ids: set[int] = set()
+        # The proxies between servers attribute a drop to every partition that blocks the link.
+        self._partitions = PartitionTracker(counts_drops_once=options.servers is None)
         self._healthy_timeouts = 0
         self._has_nemesis_acted = False
 
@@ -93,11 +83,11 @@ class OwnCheckers(LiveCheckers):
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
             if not line.is_final and line.f != "assign":
-                self._count_operation(line)
-                self._gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
+                self.stats.count(line)
+                self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
                 if line.kind == "ok" and line.f not in _READ_OPERATIONS:
-                    self.record_write(line.at_us)
-        self._latencies += history.latencies_us
+                    self.stats.notify_write_acked(line.at_us)
+        self.stats.latencies_us += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
 
     def _feed_check(self, line: HistoryLine) -> None:
@@ -108,21 +98,18 @@ class OwnCheckers(LiveCheckers):
             case LabOpened():
                 self._opened_us = event.at_us
             case TrafficCounted():
-                if not self._active_faults:
+                if not self._active_fault_ids:
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan():
-                self._active_faults[event.id] = event
+                self._active_fault_ids.add(event.id)
                 self._has_nemesis_acted |= event.by == NEMESIS
-                if event.kind in _PARTITION_KINDS:
-                    self._partitions[event.id] = event
-                    active = self._partitions.keys() & self._active_faults.keys()
-                    if len(active) > 1 and self._options.servers is None:  # a proxy credits each partition
-                        self._overlapped |= active
+                self._partitions.record_began(event)
             case FaultEnded():
-                self._active_faults.pop(event.id, None)
+                self._active_fault_ids.discard(event.id)
+                self._partitions.record_ended(event.id)
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior, and fail the matching check if it is a violation."""
@@ -136,8 +123,7 @@ class OwnCheckers(LiveCheckers):
             self._violations[check] = (first, count + 1 + problem.suppressed)
             self._emit_problem_statuses(now_us())
 
-    def tick(self, now: Micros, read_us: Micros | None = None) -> None:
-        """Publish the current status of the checks. `read_us` is unused here; only the base class needs it."""
+    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
         if self._options.workload and not self._is_finishing:
             self._emit_status(self._check.name, self._check.status(), now)
         self._emit_problem_statuses(now)
@@ -173,7 +159,7 @@ class OwnCheckers(LiveCheckers):
         self._is_finishing = True
         result = await asyncio.to_thread(self._check.finish)
         now = now_us()
-        self._publish(self.take_op_counts(now))
+        self._publish(self.stats.take_counts(now))
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)
@@ -193,8 +179,8 @@ class OwnCheckers(LiveCheckers):
             self._emit_status(AVAILABILITY, self._check_availability(), now)
 
     def _check_availability(self) -> CheckStatus:
-        invoked = self._counts["invoke"]
-        succeeded = self._counts["ok"]
+        invoked = self.stats.counts["invoke"]
+        succeeded = self.stats.counts["ok"]
         if not invoked:
             return CheckStatus(UNKNOWN, 0, "no operation was invoked")
         required = self._options.availability
@@ -205,29 +191,16 @@ class OwnCheckers(LiveCheckers):
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
         if self._unsupported:
             return self._unsupported
-        if self._counts["ok"] < SUCCESSES_MIN:
-            return f"only {self._counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
-        return checker_reason or self._find_ineffective_partition()
+        if self.stats.counts["ok"] < SUCCESSES_MIN:
+            return f"only {self.stats.counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
+        return checker_reason or self._describe_ineffective_partition()
 
-    def _find_ineffective_partition(self) -> str:
+    def _describe_ineffective_partition(self) -> str:
         """Describe a partition that dropped no message although the nodes exchanged messages, or return ""."""
-        number = self._find_partition_without_drops() if self._traffic.node_messages else None
+        number = (
+            self._partitions.find_without_drops(self._traffic.drops_by_fault) if self._traffic.node_messages else None
+        )
         return "" if number is None else f"partition #{number} dropped no message between nodes"
-
-    def _find_partition_without_drops(self) -> int | None:
-        """Return the fault ID of a partition that dropped no message, or None."""
-        drops = self._traffic.drops_by_fault
-        # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
-        pooled = {
-            number
-            for number, fault in self._partitions.items()
-            if fault.by == NEMESIS or number in self._overlapped or fault.by.startswith(_EVERY_CLIENT_PREFIX)
-        }
-        has_pool_dropped = any(drops.get(number) for number in pooled)
-        for number in self._partitions:
-            if not (has_pool_dropped if number in pooled else drops.get(number)):
-                return number
-        return None
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         """Return caveats about the result, for example that the run ended before any fault was injected."""
@@ -236,9 +209,9 @@ class OwnCheckers(LiveCheckers):
             notes.append("the run ended before the nemesis injected a fault; use a longer --for")
         if result.status.state == OK and (unpolled := (result.metrics or {}).get("unpolled")):
             notes.append(f"the last {unpolled:.0f} acknowledged messages were never polled, so they may have been lost")
-        if self._partitions and not self._traffic.node_messages:
+        if self._partitions.has_partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
-        invoked = self._counts["invoke"]
+        invoked = self.stats.counts["invoke"]
         if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked):
             notes.append(
                 f"{self._healthy_timeouts} of {invoked} operations timed out while no fault was active; "
@@ -248,9 +221,9 @@ class OwnCheckers(LiveCheckers):
 
     def _compute_metrics(self) -> dict[str, float]:
         metrics = {}
-        if invoked := self._counts["invoke"]:
+        if invoked := self.stats.counts["invoke"]:
             metrics["server_messages_per_op"] = round(self._traffic.server_messages / invoked, 2)
         if latencies := sorted(self._all_latencies_us):
             for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):
-                metrics[f"latency_{name}_ms"] = latencies[min(len(latencies) - 1, int(fraction * len(latencies)))] / MS
+                metrics[f"latency_{name}_ms"] = quantile(latencies, fraction) / MS
         return metrics

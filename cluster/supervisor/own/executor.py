@@ -12,7 +12,7 @@ from functools import partial
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.verbs import own
+from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
@@ -37,13 +37,13 @@ class OwnExecutor(CommandExecutor):
     def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         parsed: BaseCommand = command
         self._check_phase(parsed)
-        if isinstance(parsed, own.Finish):
-            self._expectations.cancel_repeated((), everything=True)
+        if isinstance(parsed, user_nodes.Finish):
+            self._expectations.cancel_all_repeated()
             self._lab.finish()
             return "running final reads and checks"
-        if isinstance(parsed, own.Step):
+        if isinstance(parsed, user_nodes.Step):
             return self._step()
-        if isinstance(parsed, own.Interception):
+        if isinstance(parsed, user_nodes.Interception):
             resolved = parsed.resolved(build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30)))
             return self._intercept(resolved, self._send_to_router(resolved), issuer)
         if isinstance(parsed, model.Put | model.Get):
@@ -60,11 +60,11 @@ class OwnExecutor(CommandExecutor):
         phase = self._lab.phase
         if phase == RUNNING or isinstance(command, model.Keep):
             return
-        if phase == FINISHED and isinstance(command, model.Get | own.Send):
+        if phase == FINISHED and isinstance(command, model.Get | user_nodes.Send):
             return
         if phase not in (FINISHING, FINISHED):
             raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
-        if isinstance(command, own.Finish):
+        if isinstance(command, user_nodes.Finish):
             raise AlreadySatisfied("the run has already finished")
         raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
 
@@ -97,8 +97,8 @@ class OwnExecutor(CommandExecutor):
         response = await pending
         if not response.is_ok:
             raise UsageError(response.text)
-        if not isinstance(command, own.Break | own.ClearRules) and self._lab.phase != FINISHED:
-            text = response.text if isinstance(command, own.MessageCommand) else command.canonical()
+        if not isinstance(command, user_nodes.Break | user_nodes.ClearRules) and self._lab.phase != FINISHED:
+            text = response.text if isinstance(command, user_nodes.MessageCommand) else command.canonical()
             self._lab.event_hub.emit(Intervened(now_us(), text[:300], issuer))
         return response.text
 
@@ -111,7 +111,7 @@ class OwnExecutor(CommandExecutor):
         async with self._step_lock:
             if not lab.leases.frozen:
                 raise UsageError("the lab is running: use 'freeze' or 'break on TYPE' first")
-            delivery = await self._send_to_router(own.Step())
+            delivery = await self._send_to_router(user_nodes.Step())
             if not delivery.is_ok:
                 raise UsageError(delivery.text)
             node = delivery.value

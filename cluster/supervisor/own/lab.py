@@ -26,10 +26,12 @@ from cluster.processes.zygote import Exited, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
-from cluster.supervisor.own.checkers import NEMESIS, OwnCheckers
+from cluster.supervisor.own.checkers import OwnCheckers
 from cluster.supervisor.own.crash_logs import find_error
 from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.supervisor.own.partition_tracker import NEMESIS
 from cluster.supervisor.own.router_link import RouterLink
+from cluster.supervisor.repetition import ExecuteCommand
 from cluster.supervisor.workload import Workload
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
@@ -40,9 +42,8 @@ from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 
-# The default duration of each fault of the nemesis, and of the period between two faults.
-NEMESIS_FAULTY_US: Micros = 8 * SECOND
-NEMESIS_HEALED_US: Micros = 3 * SECOND
+NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
+NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
 FOREVER_US: Micros = 365 * 86_400 * SECOND
 
 
@@ -115,7 +116,7 @@ class OwnLab(Lab):
 
     @property
     def phase(self) -> str:
-        """The run's phase: `STARTING`, `RUNNING`, `FINISHING`, `FINISHED` or `FAILED` (`cluster.telemetry.traffic`)."""
+        """The run's phase: one of the `PHASE_*` constants of `cluster.telemetry.traffic`."""
         return self.event_hub.view.traffic.phase
 
     def _enter_phase(self, phase: str) -> None:
@@ -134,12 +135,12 @@ class OwnLab(Lab):
 
     # ---- phases -----------------------------------------------------------------------------------------------------
 
-    def start(self, execute: Callable[[str, int, str], None]) -> None:
-        """Start the run. The nemesis injects its faults by calling `execute(issuer, request number, command line)`."""
+    def start(self, execute: ExecuteCommand) -> None:
+        """Start the run. The nemesis injects its faults through `execute`."""
         self.announce()
         self.tasks.create_task(self._start(execute))
 
-    async def _start(self, execute: Callable[[str, int, str], None]) -> None:
+    async def _start(self, execute: ExecuteCommand) -> None:
         await self.router.listen(self.members.router_socket)
         self.fleet.set_running(ROUTER, True, "started")
         await self.router.wait_until_connected()
@@ -165,7 +166,7 @@ class OwnLab(Lab):
         await self.clock.sleep(duration_us)
         self.finish()
 
-    async def _run_nemesis(self, execute: Callable[[str, int, str], None]) -> None:
+    async def _run_nemesis(self, execute: ExecuteCommand) -> None:
         nemesis = Nemesis(self.options.nemesis, self.members.nodes, random.Random(self.members.seed))
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         while True:
@@ -183,14 +184,14 @@ class OwnLab(Lab):
     def finish(self) -> None:
         """Heal all faults, stop the workload, and start the final reads and checks.
 
-        Do nothing unless the phase is `RUNNING`.
+        Do nothing unless the phase is `PHASE_RUNNING`.
         """
         if self.phase != traffic.RUNNING or self.ending:
             return
         self._enter_phase(traffic.FINISHING)
         self._cancel_schedules()
         self.workload.set_rate(0)
-        if self.leases.frozen or self.time.freeze_at:
+        if self.leases.frozen or self.time.freezes_on_new_leader:
             self.time.resume()
         self.faults.end_and_reconcile(self.leases.active(), "healed")
         self.tasks.create_task(self._run_final_checks())
@@ -269,7 +270,7 @@ class OwnLab(Lab):
 
         Later, the exit is a violation, unless a signal from outside caused it.
 
-        `status` and `cause` are parts of the message: how the process exited, and why.
+        `status` and `cause` are fragments of the error message, such as "exited with status 1" and ": KeyError".
         """
         name = exit.process
         log = f"(see {self.members.log_path(name)})"

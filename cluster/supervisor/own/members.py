@@ -1,9 +1,6 @@
 """Configures the processes of a lab of user-supplied nodes: the router, and the user's program for each node.
 
 The *router* is the process that carries the messages between the nodes and runs the workload clients.
-
-A *launch* is what is needed to start a process: its entry point, its encoded configuration and its log file. An *epoch*
-numbers the starts of one process.
 """
 
 from __future__ import annotations
@@ -16,6 +13,7 @@ import msgspec
 
 from cluster.core.types import NodeId
 from cluster.maelstrom.control import LaunchSpec, RouterSpec
+from cluster.supervisor.fleet import Launch
 from cluster.supervisor.members import Members
 from cluster.telemetry.specs import OwnSpec
 
@@ -56,7 +54,7 @@ class OwnMembers(Members):
         """The path of the socket through which a new node process passes its pipes to the router."""
         return str(Path(self._location.socket_path).with_name("pipes.sock"))
 
-    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+    def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
         spec = LaunchSpec(
             node=node,
             epoch=epoch,
@@ -65,10 +63,12 @@ class OwnMembers(Members):
             data_dir=str(self._data_dir(node)),
             pipes_path=self._pipes_socket,
         )
-        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(node)
+        return Launch("cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(node))
 
-    def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
-        return "cluster.router.process:run", msgspec.msgpack.encode(self._build_router_spec()), self.log_path(ROUTER)
+    def _build_router_launch(self, _epoch: int) -> Launch:
+        return Launch(
+            "cluster.router.process:run", msgspec.msgpack.encode(self._build_router_spec()), self.log_path(ROUTER)
+        )
 
     def _build_router_spec(self) -> RouterSpec:
         return RouterSpec(

@@ -28,7 +28,7 @@ from cluster.telemetry.traffic import TrafficCounted
 
 
 class ServerCheckers(OwnCheckers):
-    """Adapts `OwnCheckers`, the checks for any user-supplied nodes, to real servers.
+    """Adapts the checks for user-supplied nodes to real servers.
 
     `publish` receives the events that the checks emit, and `record_line` receives the lines of the client history.
     """
@@ -74,7 +74,7 @@ class ServerCheckers(OwnCheckers):
         """Return how many items (servers, requests or terms) each check has examined."""
         checked = {NO_CRASHES: len(self._names)}
         if self._has_adapters:
-            checked[PROTOCOL] = self._counts["invoke"]
+            checked[PROTOCOL] = self.stats.counts["invoke"]
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
         return checked
@@ -87,19 +87,21 @@ class ServerCheckers(OwnCheckers):
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run proves nothing, or "". `checker_reason` is the reason from the workload's check."""
         return (
-            super()._explain_vacuity(checker_reason) if self._options.workload else self._find_ineffective_partition()
+            super()._explain_vacuity(checker_reason)
+            if self._options.workload
+            else self._describe_ineffective_partition()
         )
 
-    def _find_ineffective_partition(self) -> str:
+    def _describe_ineffective_partition(self) -> str:
         """Describe why an injected partition did not separate the servers, or return "" if all took effect."""
         if self._first_bypass:
             return self._first_bypass
-        if self._partitions and not self._traffic.node_messages:
+        if self._partitions.has_partitions and not self._traffic.node_messages:
             return (
                 "no connection between servers passed through a proxy; configure the servers to advertise their "
                 "{PORT.proxy} ports"
             )
-        number = self._find_partition_without_drops()
+        number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
         return "" if number is None else f"partition #{number} blocked no traffic between servers"
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:

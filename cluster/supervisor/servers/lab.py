@@ -74,7 +74,7 @@ class ServerLab(OwnLab):
 
     def _send_plan(self, plan: FaultPlan) -> None:
         """Send `plan`, the combined effect of all active faults, to the router."""
-        partitions = tuple(link for lease in self.leases.active() for link in lease.plan.links if link.cut)
+        partitions = tuple(link for fault in self.leases.active() for link in fault.plan.links if link.cut)
         self.router.send(control.SetServerPlan(plan, partitions))
 
     def _start_adapter(self, adapter: str) -> None:
@@ -87,7 +87,7 @@ class ServerLab(OwnLab):
         self._start_adapter(adapter)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
-        """Handle the unexpected exit of a server or an adapter. `status` and `cause` are parts of the message text.
+        """Handle the unexpected exit of a server or an adapter. `status` and `cause` are as in the base class.
 
         During startup, the lab fails. Later, an adapter is restarted, and a server's crash is reported to the checkers.
         """

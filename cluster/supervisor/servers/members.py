@@ -1,12 +1,7 @@
-"""Configures the processes of a server file: the router, each server, and each server's adapter if it has one.
+"""Configures the processes of a lab of real servers, such as etcd: each server, its adapter if any, and the router.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. The *router* is the process
-that proxies the servers' traffic and runs the workload clients. An *adapter* is a user's program that translates the
-workload's requests for a server.
-
-Each server has a node ID, such as `n1`, and a name from the server file. A *launch* describes how to start a process:
-its entry point (`module:function`), the encoded argument for that function, and its log file. The `epoch` of a launch
-increases at each restart of the process.
+An *adapter* is a user's program that translates the workload's requests for a server. The *router* proxies the servers'
+traffic and runs the workload clients.
 """
 
 from __future__ import annotations
@@ -15,7 +10,6 @@ import os
 import shlex
 from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 
 import msgspec
 
@@ -23,6 +17,7 @@ from cluster.core.types import NodeId
 from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_process_name
 from cluster.servers.model import Allocation, Server
 from cluster.servers.placeholders import expand_servers
+from cluster.supervisor.fleet import Launch
 from cluster.supervisor.own.members import ROUTER, OwnMembers
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.servers import ServerInfo, ServerPort
@@ -60,7 +55,7 @@ class ServerMembers(OwnMembers):
         )
 
     def display_name(self, process: str) -> str:
-        """Return the name of a process for display, with the server's name in place of its node ID."""
+        """Return the name of a process for display, such as "etcd1" for the node n1."""
         if process in self.adapters:
             return adapter_process_name(self.display_name(self.adapters[process]))
         return self.servers[process].name if process in self.servers else process
@@ -86,19 +81,19 @@ class ServerMembers(OwnMembers):
             ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items()
         )
 
-    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+    def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
         server = self.servers[node]
         return self._build_launch(node, node, epoch, server.command, ServerSetup(server.env, server.files))
 
-    def _build_adapter_launch(self, adapter: str, epoch: int) -> tuple[str, bytes, Path]:
+    def _build_adapter_launch(self, adapter: str, epoch: int) -> Launch:
         server = self.servers[self.adapters[adapter]]
         assert server.client is not None
         return self._build_launch(adapter, server.node, epoch, server.client.command, None)
 
     def _build_launch(
         self, process: str, node: NodeId, epoch: int, command: tuple[str, ...], setup: ServerSetup | None
-    ) -> tuple[str, bytes, Path]:
-        """Build the launch of a server or an adapter. `setup` has a server's environment and files; None otherwise."""
+    ) -> Launch:
+        """Build the launch of a server, or of its adapter if `setup` (the server's environment and files) is None."""
         spec = LaunchSpec(
             node=node,
             epoch=epoch,
@@ -109,9 +104,9 @@ class ServerMembers(OwnMembers):
             process=process,
             server=setup,
         )
-        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(process)
+        return Launch("cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(process))
 
-    def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
+    def _build_router_launch(self, _epoch: int) -> Launch:
         proxies = tuple(
             (node, port.proxy_port, port.port)
             for node in self.nodes
@@ -119,7 +114,7 @@ class ServerMembers(OwnMembers):
             if port.proxy_port
         )
         spec = msgspec.structs.replace(self._build_router_spec(), servers=tuple(self.servers.values()), proxies=proxies)
-        return "cluster.router.servers.process:run", msgspec.msgpack.encode(spec), self.log_path(ROUTER)
+        return Launch("cluster.router.servers.process:run", msgspec.msgpack.encode(spec), self.log_path(ROUTER))
 
 
 def _describe_client(server: Server) -> str:

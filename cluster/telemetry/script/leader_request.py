@@ -24,13 +24,12 @@ LeaderCommand = model.Transfer | model.Add | model.Remove | model.Replace
 
 
 class LeaderRequest:
-    """The progress of one leader command, whose roles have been resolved to nodes. It performs no I/O.
+    """The progress of one command. Its targets must be node names, not roles such as `leader`. It performs no I/O.
 
-    The caller repeats these steps until `evaluate` returns a result:
-    1. If `recipient` returns a node, send `order` to that node and call `record_sent`.
+    The caller repeats these steps until `poll_result` returns a result:
+    1. If `recipient` returns a node, send `encoded_command` to that node and call `record_sent`.
     2. When the node responds, call `record_accepted` or `record_rejected`.
-
-    If there is no result after `COMMAND_TIMEOUT_US`, the caller gets one from `conclude`.
+    After `COMMAND_TIMEOUT_US`, the caller stops and calls `result_on_timeout`.
     """
 
     def __init__(self, command: LeaderCommand) -> None:
@@ -74,7 +73,7 @@ class LeaderRequest:
         return self._result
 
     def conclude(self, view: ClusterView) -> CommandResult:
-        """Return the result at the timeout."""
+        """Return the result, or a failure that explains why there is none yet."""
         return self.evaluate(view) or CommandResult(CommandOutcome.FAILED, self._describe_timeout(view))
 
     def _is_in_progress(self, view: ClusterView) -> bool:

@@ -9,9 +9,9 @@ from cluster.commands import model, parse
 from cluster.commands.tunable_parameters import TUNABLE_FIELDS
 from cluster.commands.tuning import (
     Tuning,
+    attributes_changed_by,
     check_interval_fits_timeout,
     parse_assignment,
-    settings_changed_by,
     with_tuning,
 )
 from cluster.core.errors import UsageError
@@ -75,7 +75,7 @@ def test_change_affects_exactly_the_declared_settings(field):
     changes = [(field.name, field.examples[-1])]
     before, after = Policy(), with_tuning(Policy(), changes)
     old, new = (asdict(policy.gossip) | asdict(policy.detect) for policy in (before, after))
-    assert {name for name in old if old[name] != new[name]} == set(settings_changed_by(changes))
+    assert {name for name in old if old[name] != new[name]} == set(attributes_changed_by(changes))
     assert Tuning.from_policy(before).changed_fields(Tuning.from_policy(after)) == (field.name,)
     assert Tuning.from_policy(after).format_value(field.name) == field.examples[-1]
 

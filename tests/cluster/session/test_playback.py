@@ -335,7 +335,7 @@ def test_view_is_always_the_fold_of_the_preceding_events(
     tape._checkpoint_interval = 2
     for kind, amount in moves:
         view = tape.step(amount) if kind == "step" else tape.seek(amount)
-        assert view == fold_all(EMPTY, EVENTS[: tape._next_event])
+        assert view == fold_all(EMPTY, EVENTS[: tape._event_count])
     tape.recording.close()
 
 

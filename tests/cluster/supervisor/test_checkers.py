@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from cluster.supervisor import checkers as checkers_module
-from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
+from cluster.supervisor import built_in_checkers as checkers_module
+from cluster.supervisor.built_in_checkers import BuiltInCheckers
+from cluster.supervisor.checkers import drain_sockets
 from cluster.telemetry.control import AckedCountResult, History
 from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, TelemetryLost, VoteReported
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
@@ -24,7 +25,7 @@ class Bench:
     def __init__(self) -> None:
         self.published: list[Event] = []
         self.recorded: list[HistoryLine] = []
-        self.judges = LiveCheckers(self.published.append, self.recorded.append)
+        self.checkers = BuiltInCheckers(self.published.append, self.recorded.append)
 
     def light(self, name: str) -> tuple[str, str, int]:
         found = [
@@ -36,7 +37,7 @@ class Bench:
         return [event for event in self.published if isinstance(event, kind)]
 
     def tell(self, *lines: HistoryLine, now: int = 0) -> None:
-        self.judges.add_history(History(lines, ()), now)
+        self.checkers.add_history(History(lines, ()), now)
 
 
 def _line(
@@ -54,7 +55,7 @@ READ_NOTHING = (_line(2, "invoke", "read", None, 30), _line(2, "ok", "read", Non
 def test_valid_history_is_ok_and_counted() -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_A)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     state, evidence, checked = bench.light("linearizable")
     assert (state, evidence) == ("ok", "")
     assert checked > 0
@@ -64,12 +65,12 @@ def test_valid_history_is_ok_and_counted() -> None:
 def test_stale_read_is_a_permanent_violation_with_evidence() -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_NOTHING)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     state, evidence, _ = bench.light("linearizable")
     assert state == "violated"
     assert "k" in evidence
     bench.tell(_line(2, "invoke", "read", None, 50), _line(2, "ok", "read", "a", 60), now=LATER)
-    bench.judges.tick(2 * LATER)
+    bench.checkers.tick(2 * LATER)
     assert bench.light("linearizable")[0] == "violated"
 
 
@@ -78,18 +79,18 @@ def test_history_is_checked_in_timestamp_order_not_arrival_order() -> None:
     bench = Bench()
     bench.tell(*READ_A)
     bench.tell(*WRITE)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     assert bench.light("linearizable")[0] == "ok"
 
 
 def test_operation_is_not_checked_before_earlier_ones_can_arrive() -> None:
     bench = Bench()
     bench.tell(*READ_A, now=1_000)
-    bench.judges.tick(1_000 + 99_999)
+    bench.checkers.tick(1_000 + 99_999)
     assert bench.light("linearizable")[2] == 0
     bench.tell(*WRITE, now=90_000)  # late, but in time
-    bench.judges.tick(1_000 + 100_000)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(1_000 + 100_000)
+    bench.checkers.tick(LATER)
     assert bench.light("linearizable")[0] == "ok"
     assert bench.light("linearizable")[2] > 0
 
@@ -98,9 +99,9 @@ def test_nothing_is_checked_until_all_sockets_were_read() -> None:
     """One event loop iteration took ten seconds, and the writer's socket was not readable when it began."""
     bench = Bench()
     bench.tell(*READ_A, now=1_000)
-    bench.judges.tick(LATER, read_us=900)
+    bench.checkers.tick(LATER, drained_us=900)
     bench.tell(*WRITE, now=LATER)
-    bench.judges.tick(2 * LATER, read_us=2 * LATER)
+    bench.checkers.tick(2 * LATER, drained_us=2 * LATER)
     state, _, checked = bench.light("linearizable")
     assert (state, checked > 0) == ("ok", True)
 
@@ -117,7 +118,7 @@ async def test_socket_is_drained_before_it_is_reported_as_read() -> None:
     with there:
         transport, _ = await asyncio.get_running_loop().create_connection(Link, sock=here)
         there.sendall(b"written before")
-        await all_sockets_read()
+        await drain_sockets()
         assert heard == [b"written before"]
         transport.abort()
         await asyncio.sleep(0)
@@ -128,30 +129,30 @@ def test_buffer_overflow_gives_unknown_not_a_violation(monkeypatch: pytest.Monke
     monkeypatch.setattr(checkers_module, "_QUEUED_LINES_MAX", 2)
     bench = Bench()
     bench.tell(*READ_A, *WRITE)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     assert bench.light("linearizable")[:2] == (
         "unknown",
         "operations arrived faster than the checker could process them",
     )
     bench.tell(_line(3, "invoke", "write", "b", 70), now=LATER)
-    bench.judges.tick(2 * LATER)
+    bench.checkers.tick(2 * LATER)
     assert bench.light("linearizable")[0] == "unknown"  # for the life of this cluster
 
 
 def test_violation_found_before_an_overflow_is_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_NOTHING)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     monkeypatch.setattr(checkers_module, "_QUEUED_LINES_MAX", 0)
     bench.tell(*READ_A, now=LATER)
-    bench.judges.tick(2 * LATER)
+    bench.checkers.tick(2 * LATER)
     assert bench.light("linearizable")[0] == "violated"
 
 
 def test_slots_are_counted_not_checked_as_registers() -> None:
     bench = Bench()
     bench.tell(_line(1, "invoke", "write", "1", 10, "slot/x/0"), _line(1, "ok", "write", "1", 20, "slot/x/0"))
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     assert bench.light("linearizable")[2] == 0
 
 
@@ -164,20 +165,20 @@ def _counted(acked: int, lost: int = 0, *, complete: bool = True) -> AckedCountR
 
 def test_acked_counts_of_all_clients_are_summed() -> None:
     bench = Bench()
-    bench.judges.tick(0)
+    bench.checkers.tick(0)
     assert bench.light("acked") == ("ok", "not verified yet", 0)
-    bench.judges.report_acked_counts([_counted(40), _counted(2)], 5)
+    bench.checkers.report_acked_counts([_counted(40), _counted(2)], 5)
     assert bench.light("acked") == ("ok", "all 42 present", 42)
     assert bench.all_of(AckedCounted) == [AckedCounted(5, 42, 0, ())]
 
 
 def test_lost_write_is_a_permanent_violation() -> None:
     bench = Bench()
-    bench.judges.report_acked_counts([_counted(40), _counted(2, lost=1)], 5)
+    bench.checkers.report_acked_counts([_counted(40), _counted(2, lost=1)], 5)
     state, evidence, _ = bench.light("acked")
     assert (state, evidence) == ("violated", "1 acknowledged write lost: slot/x/0: 4 was acknowledged, found nothing")
-    bench.judges.report_acked_counts([_counted(90)], 6)
-    bench.judges.report_acked_counts([], 7)
+    bench.checkers.report_acked_counts([_counted(90)], 6)
+    bench.checkers.report_acked_counts([], 7)
     assert bench.light("acked")[0] == "violated"
     assert [counted.lost for counted in bench.all_of(AckedCounted)] == [1, 0]
 
@@ -185,16 +186,16 @@ def test_lost_write_is_a_permanent_violation() -> None:
 @pytest.mark.parametrize("counts", [[], [_counted(40), _counted(2, complete=False)]])
 def test_acked_check_is_unknown_while_the_cluster_is_unreadable(counts: list[AckedCountResult]) -> None:
     bench = Bench()
-    bench.judges.report_acked_counts(counts, 5)
+    bench.checkers.report_acked_counts(counts, 5)
     assert bench.light("acked")[:2] == ("unknown", "the cluster could not be read after the faults were healed")
     assert bench.all_of(AckedCounted) == []
-    bench.judges.report_acked_counts([_counted(42)], 6)
+    bench.checkers.report_acked_counts([_counted(42)], 6)
     assert bench.light("acked")[:2] == ("ok", "all 42 present")
 
 
 def test_loss_seen_by_one_client_counts_despite_an_incomplete_count() -> None:
     bench = Bench()
-    bench.judges.report_acked_counts([_counted(40, lost=3), _counted(2, complete=False)], 5)
+    bench.checkers.report_acked_counts([_counted(40, lost=3), _counted(2, complete=False)], 5)
     assert bench.light("acked")[0] == "violated"
 
 
@@ -204,7 +205,7 @@ def test_loss_seen_by_one_client_counts_despite_an_incomplete_count() -> None:
 def test_double_vote_is_reported_immediately() -> None:
     bench = Bench()
     for candidate, at_us in (("n2", 5), ("n3", 6)):
-        bench.judges.handle_event(VoteReported("n1", at_us, candidate, 4, False, True, ""))
+        bench.checkers.handle_event(VoteReported("n1", at_us, candidate, 4, False, True, ""))
     red = [event for event in bench.all_of(CheckStatusChanged) if event.state == "violated"]
     assert [event.at_us for event in red] == [6]
     assert "n1" in red[0].evidence
@@ -212,15 +213,15 @@ def test_double_vote_is_reported_immediately() -> None:
 
 def test_two_leaders_in_one_term_are_reported_immediately() -> None:
     bench = Bench()
-    bench.judges.handle_event(role("n1", "leader", 3, 5))
-    bench.judges.handle_event(role("n2", "leader", 3, 9))
+    bench.checkers.handle_event(role("n1", "leader", 3, 5))
+    bench.checkers.handle_event(role("n2", "leader", 3, 9))
     assert [event.state for event in bench.all_of(CheckStatusChanged) if "3" in event.evidence] == ["violated"]
 
 
 def test_lost_events_make_the_check_unknown() -> None:
     bench = Bench()
-    bench.judges.handle_event(TelemetryLost("n1", 5, 3))
-    bench.judges.tick(6)
+    bench.checkers.handle_event(TelemetryLost("n1", 5, 3))
+    bench.checkers.tick(6)
     states = {event.check_name: event.state for event in bench.all_of(CheckStatusChanged)}
     assert "unknown" in states.values()
     assert states["linearizable"] == "ok"  # clients lost nothing
@@ -229,12 +230,12 @@ def test_lost_events_make_the_check_unknown() -> None:
 def test_reset_discards_the_history_of_the_old_cluster() -> None:
     bench = Bench()
     bench.tell(*WRITE)
-    bench.judges.report_acked_counts([_counted(40, lost=3)], 5)
-    bench.judges.handle_event(role("n1", "leader", 3, 5))
-    bench.judges.reset()
-    bench.judges.handle_event(role("n2", "leader", 3, 9))
+    bench.checkers.report_acked_counts([_counted(40, lost=3)], 5)
+    bench.checkers.handle_event(role("n1", "leader", 3, 5))
+    bench.checkers.reset()
+    bench.checkers.handle_event(role("n2", "leader", 3, 9))
     bench.tell(*READ_NOTHING)
-    bench.judges.tick(LATER)
+    bench.checkers.tick(LATER)
     states = {event.check_name: event.state for event in bench.all_of(CheckStatusChanged)}
     assert set(states.values()) == {"ok"}
     assert bench.light("acked")[:2] == ("ok", "not verified yet")
@@ -242,9 +243,9 @@ def test_reset_discards_the_history_of_the_old_cluster() -> None:
 
 def test_check_status_is_published_only_on_change() -> None:
     bench = Bench()
-    bench.judges.tick(1)
+    bench.checkers.tick(1)
     told = len(bench.published)
-    bench.judges.tick(2)
+    bench.checkers.tick(2)
     assert len(bench.published) == told
 
 
@@ -253,26 +254,26 @@ def test_check_status_is_published_only_on_change() -> None:
 
 def test_operations_are_counted_by_outcome() -> None:
     bench = Bench()
-    bench.judges.rate = 40
+    bench.checkers.stats.target_rate = 40
     swap = HistoryLine(4, "fail", "cas", "k", ("a", "b"), 70, "n1", NOT_SWAPPED)
     bench.tell(*WRITE, *READ_A, _line(3, "info", "write", "c", 60), _line(3, "fail", "read", None, 65), swap)
-    counted = bench.judges.take_op_counts(80)
+    counted = bench.checkers.stats.take_counts(80)
     assert (counted.invoked, counted.ok, counted.failed, counted.unknown, counted.rate) == (2, 3, 1, 1, 40)
 
 
 def test_latencies_cover_the_last_interval() -> None:
     bench = Bench()
-    bench.judges.add_history(History((), tuple(range(1, 101))), 0)
-    counted = bench.judges.take_op_counts(1)
+    bench.checkers.add_history(History((), tuple(range(1, 101))), 0)
+    counted = bench.checkers.stats.take_counts(1)
     assert (counted.p50_us, counted.p99_us) == (51, 100)
-    assert (bench.judges.take_op_counts(2).p50_us, bench.judges.take_op_counts(2).p99_us) == (0, 0)
+    assert (bench.checkers.stats.take_counts(2).p50_us, bench.checkers.stats.take_counts(2).p99_us) == (0, 0)
 
 
 def test_latencies_are_bounded() -> None:
     bench = Bench()
     for _ in range(30):
-        bench.judges.add_history(History((), (5,) * 1_000), 0)
-    assert len(bench.judges._latencies) == 20_000
+        bench.checkers.add_history(History((), (5,) * 1_000), 0)
+    assert len(bench.checkers.stats.latencies_us) == 20_000
 
 
 def _eras(bench: Bench, count: int) -> int:
@@ -287,8 +288,8 @@ def _eras(bench: Bench, count: int) -> int:
             _line(number + 1, "ok", "read", "a", at_us + 30, key),
             now=at_us,
         )
-        bench.judges.tick(at_us + 1_000_000)
-        most = max(most, bench.judges._checker.key_count)
+        bench.checkers.tick(at_us + 1_000_000)
+        most = max(most, bench.checkers._checker.key_count)
     return most
 
 
@@ -308,9 +309,9 @@ def test_old_key_is_fully_checked_and_its_violation_is_kept() -> None:
             for line in (*WRITE, *READ_NOTHING)
         )
     )
-    bench.judges.tick(1_000_000)
-    bench.judges.tick(200_000_000)
-    assert bench.judges._checker.key_count == 0
+    bench.checkers.tick(1_000_000)
+    bench.checkers.tick(200_000_000)
+    assert bench.checkers._checker.key_count == 0
     assert bench.light("linearizable")[0] == "violated"
 
 
@@ -321,7 +322,7 @@ def test_operation_on_a_forgotten_key_is_unknown() -> None:
     bench.tell(
         _line(9, "invoke", "read", None, late, "run/0/k0"), _line(9, "ok", "read", "a", late + 10, "run/0/k0"), now=late
     )
-    bench.judges.tick(late + 1_000_000)
+    bench.checkers.tick(late + 1_000_000)
     state, evidence, _ = bench.light("linearizable")
     assert (state, "no longer tracks" in evidence) == ("unknown", True)
 
@@ -330,7 +331,7 @@ def test_longest_gap_and_total_are_separate_and_survive_a_reset() -> None:
     bench = Bench()
     for number, (begin_us, end_us) in enumerate([(0, 200_000), (300_000, 550_000)]):
         bench.tell(_line(1, "invoke", "write", str(number), begin_us), _line(1, "ok", "write", str(number), end_us))
-    bench.judges.tick(LATER)
-    bench.judges.reset(LATER)
-    counted = bench.judges.take_op_counts(LATER)
+    bench.checkers.tick(LATER)
+    bench.checkers.reset(LATER)
+    counted = bench.checkers.stats.take_counts(LATER)
     assert (counted.longest_gap_us, counted.unavailable_us) == (250_000, 450_000)

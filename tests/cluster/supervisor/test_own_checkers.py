@@ -6,8 +6,9 @@ import pytest
 
 from cluster.clock.lab_clock import LabClock
 from cluster.maelstrom.control import Problem, Severity
-from cluster.supervisor.own.checkers import NEMESIS, SUCCESSES_MIN, OwnCheckers
+from cluster.supervisor.own.checkers import SUCCESSES_MIN, OwnCheckers
 from cluster.supervisor.own.crash_logs import find_error
+from cluster.supervisor.own.partition_tracker import NEMESIS
 from cluster.telemetry.control import History
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.fold import fold_all

@@ -9,7 +9,7 @@ import pytest
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.report import VERDICTS_REPORTED_MAX, VIOLATIONS_REPORTED_MAX, Reporter
+from cluster.telemetry.report import SUSPICIONS_REPORTED_MAX, VIOLATIONS_REPORTED_MAX, Reporter
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import NODES, fault, light, opened, ops, process, ready, role, state, up
 
@@ -280,8 +280,8 @@ def test_suspicions_are_bounded_and_include_ground_truth() -> None:
     assert reporter.document()["verdicts"] == [
         {"observer": "n1", "subject": "n2", "at_ms": 400.0, "phi": 8.1, "truth": "true", "late_ms": 300.0}
     ]
-    reporter.feed([suspected] * (VERDICTS_REPORTED_MAX + 5))
-    assert len(reporter.document()["verdicts"]) == VERDICTS_REPORTED_MAX
+    reporter.feed([suspected] * (SUSPICIONS_REPORTED_MAX + 5))
+    assert len(reporter.document()["verdicts"]) == SUSPICIONS_REPORTED_MAX
 
 
 def test_gossip_converges_when_the_last_node_has_learned() -> None:

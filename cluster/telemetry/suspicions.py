@@ -1,10 +1,7 @@
 """Classifies a failure detector's suspicion as correct or a false positive, and measures its detection latency.
 
-Here a *verdict* is not the result of a run. It is the decision of one node (the *observer*) to suspect (convict) or
-clear a peer (the *subject*).
-
-A verdict is compared only with the supervisor's ground truth: process states and blocked links. Suspecting a node that
-cannot reach the observer is correct, even if that node is otherwise healthy.
+A suspicion is compared only with the supervisor's ground truth: process states and blocked links. Suspecting a peer
+that cannot reach the observer is correct, even if that peer is otherwise healthy.
 """
 
 from __future__ import annotations
@@ -12,12 +9,19 @@ from __future__ import annotations
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, VerdictView
+from cluster.telemetry.view import ClusterView, SuspicionOutcome, VerdictView
 
 
-def classify_verdict(view: ClusterView, event: SuspicionChanged) -> VerdictView:
-    """Compare a verdict with the ground truth in `view`."""
-    truth, late_us = ("cleared", 0) if not event.convicted else _compare_with_ground_truth(view, event)
+def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> VerdictView:
+    """Compare the start of a suspicion with the ground truth in `view`. The end of a suspicion is always `CLEARED`."""
+    detection_us = 0
+    if not event.convicted:
+        outcome = SuspicionOutcome.CLEARED
+    elif (failed_us := _failing_since(view, event.subject, event.node)) is None:
+        outcome = SuspicionOutcome.FALSE_POSITIVE
+    else:
+        outcome = SuspicionOutcome.CORRECT
+        detection_us = _lab_duration_us(view, failed_us, event.at_us)
     return VerdictView(
         at_us=event.at_us,
         observer=event.node,
@@ -25,20 +29,17 @@ def classify_verdict(view: ClusterView, event: SuspicionChanged) -> VerdictView:
         convicted=event.convicted,
         phi_tenths=event.phi_tenths,
         detector=event.detector,
-        truth=truth,
-        detection_us=late_us,
+        truth=outcome,
+        detection_us=detection_us,
     )
 
 
-def _compare_with_ground_truth(view: ClusterView, event: SuspicionChanged) -> tuple[str, int]:
-    """Return "true" and the detection latency for a correct conviction, or "false" and 0 for a false positive."""
-    subject = view.nodes.get(event.subject)
-    if subject is not None and subject.process != "up":
-        return "true", _lab_duration_us(view, subject.since_us, event.at_us)
-    since_us = _unreachable_since(view, event.subject, event.node)
-    if since_us is not None:
-        return "true", _lab_duration_us(view, since_us, event.at_us)
-    return "false", 0
+def _failing_since(view: ClusterView, subject: NodeId, observer: NodeId) -> Micros | None:
+    """Return when the subject stopped running or became unreachable, or None if it is healthy."""
+    node = view.nodes.get(subject)
+    if node is not None and node.process != "up":
+        return node.since_us
+    return _unreachable_since(view, subject, observer)
 
 
 def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micros:
@@ -56,9 +57,9 @@ def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> 
     links = view.plan.links
     if subject not in nodes or observer not in nodes:
         return None
-    # `blamed` holds the IDs of the responsible faults. A link's `lease` is the ID of the fault that blocks it.
+    # `blamed` holds the IDs of the responsible faults.
     if nodes[subject].side != nodes[observer].side:
-        # Halving 50 nodes blocks 1,250 links and causes as many verdicts, so stop at the first link of each fault.
+        # Halving 50 nodes blocks 1,250 links and causes as many suspicions, so stop at the first link of each fault.
         blamed = {number for number in view.faults if any(link.cut and link.lease == number for link in links)}
     else:
         out = {link.target: link.lease for link in links if link.cut and link.source == subject}

@@ -1,13 +1,9 @@
-"""Runs the `every` and `expect` commands of a live lab.
+"""Runs the `expect` commands of a live lab.
 
-`every` repeats another command at an interval. It submits that command under a client name of its own. `expect` starts
-an *expectation*: a check of a condition on the cluster within a time window. An expectation is *open* until it has a
-result.
+Each starts an *expectation*: a check of a condition on the cluster within a time window. It is *open* until it has a
+result. An `every` command can submit an `expect` repeatedly, and does so under a client name of its own.
 
-Invariants:
-- An `every` command is tracked by a *lease*, the same kind of record as an active fault. The command therefore has an
-  ID, is ended by `heal` or `undo`, and is suspended while the lab is frozen.
-- If an expectation is not met, the check named "expectations" is violated for the rest of the run.
+Invariant: if an expectation is not met, the check named "expectations" is violated for the rest of the run.
 """
 
 from __future__ import annotations
@@ -20,7 +16,7 @@ from cluster.commands.model import Expect
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND, Micros
 from cluster.faults.leases import Lease
-from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
+from cluster.supervisor.checkers import Checkers, drain_sockets
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CheckStatusChanged
@@ -34,21 +30,21 @@ _WRITES_POLL_US: Micros = 20 * MS
 class Expectations:
     """The open expectations of a lab."""
 
-    def __init__(self, event_hub: EventHub, checkers: LiveCheckers) -> None:
+    def __init__(self, event_hub: EventHub, checkers: Checkers) -> None:
         self._event_hub = event_hub
         self._checkers = checkers
         self._open: list[_OpenExpectation] = []
         self._missed = 0
 
-    def start(self, expect: Expect, roster: Roster, every_client: str) -> Awaitable[CommandResult]:
+    def start(self, expect: Expect, roster: Roster, repeated_by: str) -> Awaitable[CommandResult]:
         """Open an expectation, and return an awaitable for its result.
 
-        `roster` maps targets such as `leader` to nodes. `every_client` is the client name of the `every` command that
+        `roster` maps targets such as `leader` to nodes. `repeated_by` is the client name of the `every` command that
         submitted `expect`, or "" if it was submitted directly.
         """
-        expectation = _OpenExpectation(self._event_hub, expect, roster, every_client)
+        expectation = _OpenExpectation(self._event_hub, expect, roster, repeated_by)
         self._open.append(expectation)
-        self._checkers.write_listeners.append(expectation.check.record_write)
+        self._checkers.stats.write_listeners.append(expectation.check.record_write)
         return self._wait(expectation)
 
     def conclude_expired(self) -> None:
@@ -56,15 +52,17 @@ class Expectations:
         for expectation in self._open:
             expectation.conclude_if_expired()
 
-    def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
-        """Cancel the open expectations of `every` commands that have ended, so that they cannot fail afterwards.
-
-        `ended` holds the leases that have ended. With `everything`, cancel the open expectations of all `every`
-        commands.
-        """
-        names = {repetition_client_name(lease.id) for lease in ended}
+    def cancel_repeated_by(self, ended: tuple[Lease, ...]) -> None:
+        """Cancel the open expectations of the `every` commands in `ended`, so that they cannot fail afterwards."""
+        names = {repetition_client_name(fault.id) for fault in ended}
         for expectation in self._open:
-            if expectation.repetition and (everything or expectation.repetition in names):
+            if expectation.repeated_by in names:
+                expectation.cancel()
+
+    def cancel_all_repeated(self) -> None:
+        """Cancel the open expectations of all `every` commands."""
+        for expectation in self._open:
+            if expectation.repeated_by:
                 expectation.cancel()
 
     async def _wait(self, expectation: _OpenExpectation) -> CommandResult:
@@ -73,7 +71,7 @@ class Expectations:
         try:
             result = await expectation.wait()
         finally:
-            self._checkers.write_listeners.remove(check.record_write)
+            self._checkers.stats.write_listeners.remove(check.record_write)
             self._open.remove(expectation)
         if result.outcome is CommandOutcome.MISSED:
             self._missed += 1
@@ -87,9 +85,9 @@ class Expectations:
 class _OpenExpectation:
     """Evaluates one expectation against the lab's view until it has a result."""
 
-    def __init__(self, event_hub: EventHub, expect: Expect, roster: Roster, every_client: str) -> None:
+    def __init__(self, event_hub: EventHub, expect: Expect, roster: Roster, repeated_by: str) -> None:
         self._event_hub = event_hub
-        self.repetition = every_client
+        self.repeated_by = repeated_by
         self.check = ExpectationCheck(expect, roster, now_us())
         self._result = self.check.evaluate(event_hub.view, self.check.began_us)
 
@@ -118,8 +116,8 @@ class _OpenExpectation:
         """Poll until an `expect writes` command has a result or its window ends."""
         while True:
             # Evaluate only up to the time when all sockets were read, so that unread writes do not look like an outage.
-            read_us = await all_sockets_read()
-            left_us = self.check.deadline_us - read_us
-            if self._is_decided(self._event_hub.view, read_us) or left_us <= 0:
+            drained_us = await drain_sockets()
+            left_us = self.check.deadline_us - drained_us
+            if self._is_decided(self._event_hub.view, drained_us) or left_us <= 0:
                 return
             await asyncio.sleep(min(left_us, _WRITES_POLL_US) / SECOND)

@@ -1,0 +1,191 @@
+"""Runs the safety checks of a lab of built-in nodes.
+
+- `linearizable` checks the client history. For example, a read must not return a value that was already overwritten.
+- `acked` checks that no acknowledged write was lost. The clients read their writes back for it.
+- The *monitors* each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from cluster.check.invariants import Monitors
+from cluster.check.linearizability import LiveChecker
+from cluster.clock.lab_clock import LabClock
+from cluster.core.types import MS, SECOND, Micros
+from cluster.supervisor.checkers import Checkers, Publish
+from cluster.telemetry.control import AckedCountResult, History
+from cluster.telemetry.events import AckedCounted, Event
+from cluster.telemetry.history_line import RESET, SLOT_PREFIX, HistoryLine
+from cluster.telemetry.hot_keys import hot_key_unused_from
+from cluster.telemetry.violations import ViolationDetail
+
+# History lines arrive out of order, because the clients' sockets are read in any order. Each line therefore waits this
+# long in a queue that is sorted by timestamp, so that no effect is checked before its cause.
+_HOLD_BACK_US: Micros = 100 * MS
+_QUEUED_LINES_MAX = 200_000
+# Clients regularly move on to new keys. To bound memory, a key's history is discarded after this long without use.
+_KEY_IDLE_US: Micros = 60 * SECOND
+_LATENCIES_MAX = 20_000
+
+
+class BuiltInCheckers(Checkers):
+    """The checks of a lab of built-in nodes."""
+
+    def __init__(
+        self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
+    ) -> None:
+        super().__init__(publish, record_line, clock)
+        self.reset()
+
+    def reset(self, now: Micros | None = None) -> None:
+        """Discard the checkers' state for a new cluster.
+
+        If `now` is given, record a reset at that time in the history.
+        """
+        if now is not None:
+            self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
+        self._checker = LiveChecker()
+        self.stats.restart_gaps()
+        self._monitors = Monitors()
+        self._queued_lines: list[tuple[Micros, int, HistoryLine, Micros]] = []
+        self._lines_queued = 0
+        self._key_last_used_us: dict[str, Micros] = {}
+        self._overflowed = self._has_late_operation = False
+        self._has_lost_writes = False
+        self._statuses.pop("acked", None)
+
+    # ---- input --------------------------------------------------------------------------------------------------
+
+    def add_history(self, history: History, now: Micros) -> None:
+        """Count, record and queue a batch of a client's history."""
+        for line in history.lines:
+            self.stats.count(line)
+            if line.kind == "ok" and line.f != "read":
+                self.stats.notify_write_acked(line.at_us)
+            self._record_line(line)
+            self._queue_line(line, now)
+        self.stats.latencies_us += history.latencies_us[: max(0, _LATENCIES_MAX - len(self.stats.latencies_us))]
+
+    def _queue_line(self, line: HistoryLine, now: Micros) -> None:
+        if len(self._queued_lines) >= _QUEUED_LINES_MAX:
+            self._overflowed = True
+            return
+        self._lines_queued += 1
+        heapq.heappush(self._queued_lines, (line.at_us, self._lines_queued, line, now))
+
+    def handle_event(self, event: Event) -> None:
+        """Feed an event to the invariant monitors."""
+        if self._monitors.feed(event):
+            self._emit_invariant_statuses(event.at_us)
+
+    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, incomplete_reason: str = "") -> None:
+        """Update the `acked` check from the clients' read-back of their acknowledged writes.
+
+        `incomplete_reason`, if not empty, explains why `counts` is incomplete.
+        """
+        complete = bool(counts) and not incomplete_reason and all(count.complete for count in counts)
+        acked = sum(count.acked for count in counts)
+        lost = sum(count.lost for count in counts)
+        examples = tuple(example for count in counts for example in count.examples)[:5]
+        if lost:
+            self._has_lost_writes = True
+            evidence = f"{lost} acknowledged {'write' if lost == 1 else 'writes'} lost: {', '.join(examples)}"
+            self._set_status("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
+        elif not complete:
+            if not self._has_lost_writes:
+                self._statuses.pop("acked", None)  # emit the status even if it is unchanged: a caller waits for it
+                self._set_status(
+                    "acked",
+                    "unknown",
+                    incomplete_reason or "the cluster could not be read after the faults were healed",
+                    acked,
+                    now,
+                )
+            return
+        elif not self._has_lost_writes:
+            self._set_status("acked", "ok", f"all {acked} present", acked, now)
+        self._publish(AckedCounted(now, acked, lost, examples))
+
+    # ---- output -------------------------------------------------------------------------------------------------
+
+    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
+        """Check the history lines that have waited long enough, and emit the statuses that changed."""
+        # A client reports an invocation before it sends the operation. By the time a completion is checked, the
+        # invocations of all earlier operations have therefore arrived.
+        until_us = (now if drained_us is None else drained_us) - _HOLD_BACK_US
+        while self._queued_lines and self._queued_lines[0][3] <= until_us:
+            self._check_line(heapq.heappop(self._queued_lines)[2], now)
+        self._forget_idle_keys(now)
+        state = self._checker.state
+        if state == "ok" and (self._overflowed or self._has_late_operation):
+            state = "unknown"
+        detail = self._checker.violations[0].detail if self._checker.violations else None
+        self._set_status("linearizable", state, self._explain_linearizability(), self._checker.checked, now, detail)
+        self._emit_invariant_statuses(now)
+        if "acked" not in self._statuses:
+            self._set_status("acked", "ok", "not verified yet", 0, now)
+
+    def _check_line(self, line: HistoryLine, now: Micros) -> None:
+        lab_us = self._clock.past_lab_time(line.at_us)  # a freeze does not count as unavailability
+        self.stats.gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
+        if line.key.startswith(SLOT_PREFIX):
+            return  # each has a single writer, and the `acked` check covers them
+        if self._overflowed:
+            return  # with gaps in the history, a read of a dropped write would look like a violation
+        if self._key_last_used_us.pop(line.key, None) is None and _is_key_out_of_rotation(line.key, now):
+            # A completion alone belongs to an operation that was already checked.
+            self._has_late_operation |= line.kind == "invoke"
+            return
+        self._key_last_used_us[line.key] = now  # newest last
+        self._checker.feed(line)
+        self._monitors.feed(line)
+
+    def _forget_idle_keys(self, now: Micros) -> None:
+        """Finish checking the keys that had no operation for `_KEY_IDLE_US`, and discard their history."""
+        # The final check includes operations with an unknown outcome. Discarding history never turns `unknown` back
+        # into `ok`, and a later operation on a discarded key makes `linearizable` unknown.
+        while self._key_last_used_us:
+            key, at_us = next(iter(self._key_last_used_us.items()))
+            if now - at_us < _KEY_IDLE_US:
+                return
+            del self._key_last_used_us[key]
+            if not _is_key_out_of_rotation(key, now):
+                self._checker.retire(key)
+            else:
+                self._checker.forget(key)  # adds any violation that it finds to `violations`
+
+    def _explain_linearizability(self) -> str:
+        """Explain why the linearizability check is violated or unknown, or return "" if it is neither."""
+        if self._checker.state == "violated":
+            return self._checker.violations[0].evidence
+        if self._checker.unknown:
+            return next(iter(self._checker.unknown.values()))
+        if self._has_late_operation:
+            return "a delayed client accessed a key that the checker no longer tracks"
+        return "operations arrived faster than the checker could process them" if self._overflowed else ""
+
+    def _emit_invariant_statuses(self, now: Micros) -> None:
+        for check, status in self._monitors.statuses().items():
+            self._set_status(check, status.state, status.evidence, status.checked, now, status.detail)
+
+
+def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
+    lost = sum(count.lost for count in counts)
+    first = next((count.first_lost for count in counts if count.first_lost is not None), None)
+    if first is None:
+        return ViolationDetail(lost=lost)
+    key, acknowledged, present = first
+    return ViolationDetail(key=key, values=(str(acknowledged), None if present is None else str(present)), lost=lost)
+
+
+def _is_key_out_of_rotation(key: str, now: Micros) -> bool:
+    """Return whether the workload's schedule stopped using `key` at least `_KEY_IDLE_US` ago.
+
+    Only a stalled client could still use such a key, whereas any other idle key may come back into use.
+    """
+    retired_us = hot_key_unused_from(key)
+    return retired_us is not None and retired_us + _KEY_IDLE_US <= now

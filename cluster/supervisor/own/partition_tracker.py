@@ -1,0 +1,58 @@
+"""Finds a partition that dropped no traffic. A run with such a partition did not test what the user intended."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.script.results import repetition_client_name
+
+NEMESIS: Final = "nemesis"  # the `FaultBegan.by` of randomly injected faults
+# The start of the `FaultBegan.by` of faults that an `every` command repeats.
+_REPEATED_FAULT_PREFIX = repetition_client_name(0).removesuffix("0")
+_PARTITION_KINDS = ("cut", "isolate", "reject")
+
+
+class PartitionTracker:
+    """Remembers the partitions of one run.
+
+    Args:
+        counts_drops_once: Whether a message that two partitions block is attributed to only one of them.
+    """
+
+    def __init__(self, *, counts_drops_once: bool) -> None:
+        self._counts_drops_once = counts_drops_once
+        self._partitions: dict[int, FaultBegan] = {}
+        self._active: set[int] = set()
+        self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
+
+    @property
+    def has_partitions(self) -> bool:
+        """Whether any partition was injected, active or not."""
+        return bool(self._partitions)
+
+    def record_began(self, fault: FaultBegan) -> None:
+        if fault.kind not in _PARTITION_KINDS:
+            return
+        self._partitions[fault.id] = fault
+        self._active.add(fault.id)
+        if len(self._active) > 1 and self._counts_drops_once:
+            self._overlapped |= self._active
+
+    def record_ended(self, fault_id: int) -> None:
+        self._active.discard(fault_id)
+
+    def find_without_drops(self, drops_by_fault: Mapping[int, int]) -> int | None:
+        """Return the fault ID of a partition that dropped nothing, or None."""
+        # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
+        pooled = {
+            fault.id
+            for fault in self._partitions.values()
+            if fault.by == NEMESIS or fault.id in self._overlapped or fault.by.startswith(_REPEATED_FAULT_PREFIX)
+        }
+        has_pool_dropped = any(drops_by_fault.get(fault_id) for fault_id in pooled)
+        for fault_id in self._partitions:
+            if not (has_pool_dropped if fault_id in pooled else drops_by_fault.get(fault_id)):
+                return fault_id
+        return None
