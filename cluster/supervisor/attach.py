@@ -182,8 +182,8 @@ class AttachedClient:
         if not self._wants_trace or self._events_paused:
             return
         if self._connection.busy:
-            # Drop the batch. The next batch that is sent reports the loss in its `missed` field.
-            self._trace_batches_missed += 1
+            # Drop the batch. The next batch that is sent reports its loss, and the losses that it reported.
+            self._trace_batches_missed += 1 + batch.missed
             return
         if self._trace_batches_missed:
             frame = CONTROL.encode(replace(batch, missed=batch.missed + self._trace_batches_missed))

@@ -281,6 +281,23 @@ async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() 
     assert party.sent[-1] == TraceBatch("n1", b"d", missed=1)
 
 
+async def test_dropped_trace_batch_passes_on_the_drops_that_it_reported() -> None:
+    room = Room()
+    client, connection = room.attach("ada")
+    client.received(SubscribeTrace())
+    client.flush()
+    dropped = TraceBatch("n1", b"a", 3)
+    delivered = TraceBatch("n1", b"b", 2)
+
+    connection.busy = True
+    room.seats.forward_trace_batch(dropped, CONTROL.encode(dropped))
+    connection.busy = False
+    room.seats.forward_trace_batch(delivered, CONTROL.encode(delivered))
+    client.flush()
+
+    assert connection.sent[-1] == TraceBatch("n1", b"b", 3 + 1 + 2)
+
+
 async def test_client_that_overflows_its_queue_is_disconnected() -> None:
     room = Room()
     seat, party = room.attach("ada")
