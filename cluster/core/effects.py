@@ -3,14 +3,13 @@
 An *effect* is an action, such as a send or a disk write, for the *runtime* (a node process or the simulator) to
 perform in order. A `Persist` may complete asynchronously; the runtime then passes in `Persisted`.
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
-The class names of the inputs are stored in recordings, so do not rename them.
+The field names of the inputs are stored in recordings and enter the simulator's trace hash, so they must not change.
 """
 
 from __future__ import annotations
 
 import msgspec
 
-# Events are defined next to the state machines that emit them, and re-exported here.
 from cluster.core.detect.events import ShadowConvicted as ShadowConvicted
 from cluster.core.detect.events import VerdictChanged as VerdictChanged
 from cluster.core.gossip.messages import GossipMessage
@@ -20,6 +19,8 @@ from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import ChangeMembership, Froze, Persist, Persisted, RaftEvent, Received, Tick
 from cluster.core.types import NodeId
+
+# ---- inputs ----------------------------------------------------------------------------------------------------------
 
 # A Raft message from an authenticated peer, passed to Raft unchanged.
 FromPeer = Received
@@ -35,7 +36,8 @@ class FromGossip(msgspec.Struct, frozen=True, gc=False):
 class FromClient(msgspec.Struct, frozen=True, gc=False):
     """A client request. The runtime chooses `token` and uses it to route the reply.
 
-    `Acknowledge` and `Unwatch` carry the token of the watch that they refer to, and get no reply of their own.
+    A *watch* is a request with many replies. To acknowledge or cancel one, a client sends `Acknowledge` or `Unwatch`
+    with the watch's token. Those two get no reply of their own.
     """
 
     token: int
@@ -54,7 +56,8 @@ class Order(msgspec.Struct, frozen=True, gc=False):
     Verbs:
     - "transfer": transfer leadership to the node in `argument`.
     - "rumour": spread the text in `argument` by gossip.
-    - "add", "learn", "remove": add the nodes listed in `argument` as voters, make them learners, or remove them.
+    - "add", "remove": add the nodes listed in `argument` as voters, or remove them.
+    - "learn": make the listed nodes learners, which receive the log but do not vote.
     - "replace": replace the first listed node with the second.
     """
 
@@ -65,10 +68,10 @@ class Order(msgspec.Struct, frozen=True, gc=False):
 MEMBERSHIP_VERBS = ("add", "learn", "remove", "replace")
 
 
-def parse_membership_change(order: Order) -> ChangeMembership:
-    """Convert an order whose verb is in `MEMBERSHIP_VERBS` to a Raft membership change."""
-    nodes = tuple(order.argument.split())
-    match order.verb:
+def parse_membership_change(command: Order) -> ChangeMembership:
+    """Convert a command whose verb is in `MEMBERSHIP_VERBS` to a Raft membership change."""
+    nodes = tuple(command.argument.split())
+    match command.verb:
         case "learn":
             return ChangeMembership(learn=nodes)
         case "remove":
@@ -94,7 +97,21 @@ class Retune(msgspec.Struct, frozen=True, gc=False):
     detect: DetectPolicy
 
 
-ReplicaInput = Tick | FromPeer | FromGossip | FromClient | FromClients | Persisted | Order | Met | Froze | Retune
+ReplicaInput = (
+    Tick  # a timer is due
+    | FromPeer
+    | FromGossip
+    | FromClient
+    | FromClients
+    | Persisted  # a disk write is durable
+    | Order
+    | Met
+    | Froze  # this process was paused
+    | Retune
+)
+
+
+# ---- effects ---------------------------------------------------------------------------------------------------------
 
 
 class SendPeer(msgspec.Struct, frozen=True, gc=False):
@@ -130,7 +147,14 @@ class LeaderCommitted(msgspec.Struct, frozen=True, gc=False):
     term: int
 
 
-ReplicaEvent = RaftEvent | VerdictChanged | ShadowConvicted | RumourReceived | AppliedDigest | LeaderCommitted
+ReplicaEvent = (
+    RaftEvent
+    | VerdictChanged  # the failure detector marked a peer up or down
+    | ShadowConvicted  # a detector that runs only for comparison would have marked a peer down
+    | RumourReceived
+    | AppliedDigest
+    | LeaderCommitted
+)
 
 
 class Report(msgspec.Struct, frozen=True, gc=False):

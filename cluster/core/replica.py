@@ -101,7 +101,7 @@ class Replica:
 
     Attributes:
         raft: The Raft state machine. On a node outside the Raft group, it is None until the first Raft message arrives.
-        due_us: The time at which the next `Tick` is due.
+        due_us: The value of `deadline()`, for hot paths that avoid the call.
         advanced_heartbeats: The nodes for which the latest gossip message carried a newer generation or heartbeat.
     """
 
@@ -141,10 +141,7 @@ class Replica:
         self.advanced_heartbeats: list[NodeId] = []
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Replace the Raft policy. A change of `snapshot_every` has no effect on a running replica.
-
-        To replace the gossip and failure detector policies, pass a `Retune` input to `handle`.
-        """
+        """Replace the Raft policy. A change of `snapshot_every` has no effect on a running replica."""
         self._policy = policy
         if self.raft is not None:
             self.raft.retune(policy)
@@ -214,7 +211,7 @@ class Replica:
         self.advanced_heartbeats = ready.evidence
         self._process_gossip_ready(ready, now, effects)
 
-    def _on_order(self, input: Order, now: Micros, effects: list[Effect]) -> None:
+    def _on_operator_command(self, input: Order, now: Micros, effects: list[Effect]) -> None:
         """Execute an operator's command: transfer leadership, change the membership, or start a rumour."""
         if input.verb == "transfer":
             self._submit_to_raft(TransferLeadership(input.argument), now, effects)
@@ -236,20 +233,20 @@ class Replica:
         self.raft.check(request)
         self._step_raft(request, now, effects)
 
-    def _on_new_nodes(self, input: Met, now: Micros, effects: list[Effect]) -> None:
+    def _on_nodes_discovered(self, input: Met, now: Micros, effects: list[Effect]) -> None:
         new = [node for node in input.nodes if node not in self.members]
         self.members = tuple(sorted_by_number({*self.members, *new}))
         self.gossip.add_peers(new)
         self.detector.watch(new, now)
         self._refresh_deadline()
 
-    def _on_pause(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
+    def _on_process_resumed(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
         """Notify the failure detector and Raft that this node's own process was paused."""
         self.detector.record_local_pause(input.gap_us, now)
         self._refresh_deadline()
         self._step_raft(input, now, effects)
 
-    def _on_retune(self, input: Retune, now: Micros, effects: list[Effect]) -> None:
+    def _on_policy_change(self, input: Retune, now: Micros, effects: list[Effect]) -> None:
         self.gossip.retune_now(input.gossip, now)
         self.detector.retune(input.detect, now)
         self._check_detector(now, effects)
@@ -330,28 +327,18 @@ class Replica:
             self._apply(ready, effects)
         if ready.reads or self._confirmed:
             self._serve_confirmed_reads(ready, now, effects)
-        if was_leader or is_leader:
-            self._report_leadership(raft, ready, was_leader, now, effects)
-        if self._compaction.due and raft.may_compact(self.store.applied):
-            self._compact(now, effects)
-
-    def _report_leadership(
-        self, raft: Raft, ready: Ready, was_leader: bool, now: Micros, effects: list[Effect]
-    ) -> None:
-        """Report commit progress and changes of leadership. Call only if the node leads, or led before this step."""
-        is_leader = raft.state.role is Role.LEADER
         if is_leader and ready.leader_commit:
             effects.append(Report(LeaderCommitted(ready.leader_commit, raft.term)))
         if was_leader is not is_leader:
-            self._announce_leadership(str(raft.term) if is_leader else "", now, effects)
+            self._lease_clock.restart()
+            self._gossip_leader_term(raft.term if is_leader else None, now, effects)
+        if self._compaction.due and raft.may_compact(self.store.applied):
+            self._compact(now, effects)
 
-    def _announce_leadership(self, term: str, now: Micros, effects: list[Effect]) -> None:
-        """Publish a leadership change under `LEADER_KEY`, and reset the clock by which key-value leases expire.
-
-        `term` is the term in which this node became the leader, or "" if it has stepped down.
-        """
-        self._lease_clock.restart()
-        self._process_gossip_ready(self.gossip.step(SetKey(LEADER_KEY, term), now), now, effects)
+    def _gossip_leader_term(self, term: int | None, now: Micros, effects: list[Effect]) -> None:
+        """Publish the term in which this node leads under `LEADER_KEY`. None means that it has stepped down."""
+        value = "" if term is None else str(term)
+        self._process_gossip_ready(self.gossip.step(SetKey(LEADER_KEY, value), now), now, effects)
 
     def _compact(self, now: Micros, effects: list[Effect]) -> None:
         """Snapshot the store and let Raft compact its log."""
@@ -459,8 +446,8 @@ INPUT_HANDLERS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]]
     FromClient: lambda replica, request, now, effects: replica._serve_clients((request,), now, effects),
     FromClients: lambda replica, batch, now, effects: replica._serve_clients(batch.requests, now, effects),
     Persisted: Replica._step_raft,
-    Order: Replica._on_order,
-    Met: Replica._on_new_nodes,
-    Froze: Replica._on_pause,
-    Retune: Replica._on_retune,
+    Order: Replica._on_operator_command,
+    Met: Replica._on_nodes_discovered,
+    Froze: Replica._on_process_resumed,
+    Retune: Replica._on_policy_change,
 }

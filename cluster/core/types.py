@@ -24,7 +24,7 @@ VALUE_BYTES_MAX = 64 * 1024
 FRAME_BYTES_MAX = 4 * 1024 * 1024
 # The largest gossip datagram. Gossip state that does not fit is sent over several rounds. Loopback would allow 64 KiB.
 # Even this smaller limit exceeds the default socket buffers of macOS, so call
-# `cluster.runtime.platform.allow_datagram_size` on gossip sockets.
+# `cluster.runtime.platform.sockets.allow_datagram_size` on gossip sockets.
 DATAGRAM_BYTES_MAX = 16 * 1024
 # Limits per AppendEntries message. They bound how long one message can block a follower's event loop.
 APPEND_ENTRIES_MAX = 512

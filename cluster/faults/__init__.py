@@ -1,4 +1,4 @@
-"""Active faults: the fault plan that nodes apply, and the leases that give each fault an owner and a deadline."""
+"""Active faults: the table that tracks each fault's owner and deadline, and the fault plan that nodes apply."""
 
 from cluster.faults.plan import FaultPlan, NodeFault, decide
 

@@ -1,20 +1,20 @@
 """The table of a lab's active faults, which records who injected each fault and when it expires.
 
-Each active fault has one record, called a *lease*. For example, pausing n2 for five seconds creates a lease that ends
-after five seconds, or earlier if the fault is healed. An `every` command, which repeats another command, also has a
-lease. These leases are unrelated to those of Raft reads and of the key-value store.
+For example, pausing n2 for five seconds adds a fault that ends after five seconds, or earlier if it is healed. An
+`every` command, which repeats another command, is listed too.
 
-Leases age with the lab's clock. They do not age while the whole lab is stopped (*frozen*), and they last twice as long
+Faults age with the lab's clock. They do not age while the whole lab is stopped (*frozen*), and they last twice as long
 when the lab runs at half speed (a *pace* of 0.5).
 
 Invariants:
-- Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
+- Faults may overlap. The state of a node or link is computed from all faults, never from the latest change alone.
 - A crash ends the node's pause faults, because the node restarts as a new process, which is not paused.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
 import msgspec
 
@@ -34,9 +34,9 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         command: The command, with targets such as "leader" replaced by node names.
-        requested_text: The command as the client submitted it.
+        requested_text: The command as the client typed it, as in "pause leader for 5s".
         client_name: The name of that client.
-        until_us: The deadline, or 0 if only an operator ends the lease.
+        until_us: The deadline, or 0 if only an operator ends the fault.
         plan: The link, clock and disk faults that the command causes. Empty for pauses and crashes.
     """
 
@@ -55,19 +55,27 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
+        """The text of `command`, as in "pause n2 for 5s"."""
         return self.command.canonical()
 
     @property
     def residue(self) -> str:
-        """A description of the damage that remains after the lease ends. Empty for everything but a crash."""
+        """The damage that remains after the fault ends, as text. Empty for everything but a crash."""
         return MEMORY_LOST if isinstance(self.command, model.Crash) else ""
 
 
+class TargetRemoval(NamedTuple):
+    """The faults that lost a target: `ended` have no targets left, and `narrowed` stay active for the others."""
+
+    ended: list[Lease]
+    narrowed: list[Lease]
+
+
 class LeaseTable:
-    """The table of active leases. It does no I/O: the caller supplies the time and acts on the results."""
+    """The table of active faults. It does no I/O: the caller supplies the time and acts on the results."""
 
     def __init__(self) -> None:
-        self._leases: dict[int, Lease] = {}
+        self._faults: dict[int, Lease] = {}
         self._last_id = 0
         self._version = 0
         self._frozen_since: Micros | None = None
@@ -76,75 +84,75 @@ class LeaseTable:
     # ---- queries ------------------------------------------------------------------------------------------------
 
     def __len__(self) -> int:
-        return len(self._leases)
+        return len(self._faults)
 
     def __contains__(self, fault_id: int) -> bool:
-        return fault_id in self._leases
+        return fault_id in self._faults
 
     def active(self) -> tuple[Lease, ...]:
-        """Return all leases, oldest first."""
-        return tuple(self._leases.values())
+        """Return all faults, oldest first."""
+        return tuple(self._faults.values())
 
     def is_paused(self, node: NodeId) -> bool:
-        return any(isinstance(lease.command, model.Pause) and node in lease.targets for lease in self._leases.values())
+        return any(isinstance(fault.command, model.Pause) and node in fault.targets for fault in self._faults.values())
 
     def is_crashed(self, node: NodeId) -> bool:
-        return any(isinstance(lease.command, model.Crash) and node in lease.targets for lease in self._leases.values())
+        return any(isinstance(fault.command, model.Crash) and node in fault.targets for fault in self._faults.values())
 
     def plan(self) -> FaultPlan:
-        """Return the combined link, clock and disk faults of all leases."""
-        return compose((lease.plan for lease in self._leases.values()), self._version, self.pace)
+        """Return the combined link, clock and disk faults of all faults."""
+        return compose((fault.plan for fault in self._faults.values()), self._version, self.pace)
 
     def next_deadline(self) -> Micros | None:
-        """Return the next expiry time, or None if the lab is frozen or no lease expires."""
+        """Return the next expiry time, or None if the lab is frozen or no fault expires."""
         if self._frozen_since is not None:
             return None
-        return min((lease.until_us for lease in self._leases.values() if lease.until_us), default=None)
+        return min((fault.until_us for fault in self._faults.values() if fault.until_us), default=None)
 
     def expired(self, now: Micros) -> tuple[Lease, ...]:
-        """Return the expired leases, earliest deadline first."""
+        """Return the expired faults, earliest deadline first."""
         if self._frozen_since is not None:
             return ()
-        ended = (lease for lease in self._leases.values() if lease.until_us and lease.until_us <= now)
-        return tuple(sorted(ended, key=lambda lease: lease.until_us))
+        ended = (fault for fault in self._faults.values() if fault.until_us and fault.until_us <= now)
+        return tuple(sorted(ended, key=lambda fault: fault.until_us))
 
     def newest_of(self, client: str) -> Lease | None:
-        """Return the newest active lease that `client` requested, if any."""
-        return next((lease for lease in reversed(self._leases.values()) if lease.client_name == client), None)
+        """Return the newest active fault that `client` requested, if any."""
+        return next((fault for fault in reversed(self._faults.values()) if fault.client_name == client), None)
 
     def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
-        """Return the leases that `heal` selects by id or node name, or all leases if it specifies neither.
+        """Return the faults that `heal` selects by id or node name, or all faults if it specifies neither.
 
         Raises `UsageError` for an id that is not active.
         """
         if not heal.ids and not heal.targets:
             return self.active()
         for wanted in heal.ids:
-            if wanted not in self._leases:
+            if wanted not in self._faults:
                 raise UsageError(f"fault #{wanted} is not active{self._describe_active_ids()}")
         matches = (
-            lease for lease in self._leases.values() if lease.id in heal.ids or set(heal.targets) & set(lease.targets)
+            fault for fault in self._faults.values() if fault.id in heal.ids or set(heal.targets) & set(fault.targets)
         )
         return tuple(matches)
 
     def _describe_active_ids(self) -> str:
-        if not self._leases:
+        if not self._faults:
             return "; there are no active faults"
-        return "; active faults: " + ", ".join(f"#{lease}" for lease in self._leases)
+        return "; active faults: " + ", ".join(f"#{fault_id}" for fault_id in self._faults)
 
     # ---- changes ------------------------------------------------------------------------------------------------
 
     def next_id(self) -> int:
-        """Allocate an id for an instantaneous fault such as `wipe`, which gets no lease."""
+        """Allocate an id for an instantaneous fault such as `wipe`, which is not added to the table."""
         self._last_id += 1
         return self._last_id
 
     def grant(self, command: model.Leased, roster: Roster, requested_text: str, client_name: str, now: Micros) -> Lease:
-        """Create a lease for `command`, whose targets must already be node names.
+        """Add a fault for `command`, whose targets must already be node names.
 
-        Raises `UsageError` if `LEASES_MAX` faults are active, or if the fault has no effect.
+        Raises `UsageError` if `ACTIVE_FAULTS_MAX` faults are active, or if the fault has no effect.
         """
-        if len(self._leases) >= LEASES_MAX:
+        if len(self._faults) >= LEASES_MAX:
             raise UsageError(f"too many active faults (maximum {LEASES_MAX}): heal a fault first")
         fault_id = self._last_id + 1
         plan = _build_plan(command, roster, fault_id)
@@ -154,7 +162,7 @@ class LeaseTable:
             )
         self._last_id = fault_id
         duration_us = lasting(command)
-        lease = Lease(
+        fault = Lease(
             id=fault_id,
             command=command,
             requested_text=requested_text,
@@ -164,37 +172,35 @@ class LeaseTable:
             until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
             plan=plan,
         )
-        self._leases[fault_id] = lease
-        self._bump_plan_version(lease)
-        return lease
+        self._faults[fault_id] = fault
+        self._bump_plan_version(fault)
+        return fault
 
     def _now_or_freeze_time(self, now: Micros) -> Micros:
         """Return the time at which the current freeze began, or `now` if the lab is not frozen."""
         return now if self._frozen_since is None else self._frozen_since
 
     def end(self, fault_id: int) -> Lease:
-        """Remove the lease with this id and return it."""
-        lease = self._leases.pop(fault_id)
-        self._bump_plan_version(lease)
-        return lease
+        """Remove the fault with this id and return it."""
+        fault = self._faults.pop(fault_id)
+        self._bump_plan_version(fault)
+        return fault
 
-    def release(
-        self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]
-    ) -> tuple[list[Lease], list[Lease]]:
-        """Remove `nodes` from all leases of `kind`. Return the leases that ended and those that have targets left."""
+    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]) -> TargetRemoval:
+        """Remove `nodes` from the targets of all faults of `kind`."""
         ended: list[Lease] = []
-        reduced: list[Lease] = []
-        for lease in self.active():
-            left = tuple(node for node in lease.targets if node not in nodes)
-            if not isinstance(lease.command, kind) or left == lease.targets:
+        narrowed: list[Lease] = []
+        for fault in self.active():
+            left = tuple(node for node in fault.targets if node not in nodes)
+            if not isinstance(fault.command, kind) or left == fault.targets:
                 continue
             if not left:
-                ended.append(self.end(lease.id))
+                ended.append(self.end(fault.id))
                 continue
-            command = msgspec.structs.replace(lease.command, targets=left)
-            self._leases[lease.id] = msgspec.structs.replace(lease, command=command, targets=left)
-            reduced.append(self._leases[lease.id])
-        return ended, reduced
+            command = msgspec.structs.replace(fault.command, targets=left)
+            self._faults[fault.id] = msgspec.structs.replace(fault, command=command, targets=left)
+            narrowed.append(self._faults[fault.id])
+        return TargetRemoval(ended, narrowed)
 
     def freeze(self, now: Micros) -> None:
         """Suspend all deadlines until `thaw`."""
@@ -202,26 +208,26 @@ class LeaseTable:
             self._frozen_since = now
 
     def thaw(self, now: Micros) -> tuple[Lease, ...]:
-        """End a freeze, postpone every deadline by the length of the freeze, and return the updated leases."""
+        """End a freeze, postpone every deadline by the length of the freeze, and return the updated faults."""
         if self._frozen_since is None:
             return ()
         frozen_us = now - self._frozen_since
         self._frozen_since = None
-        for fault_id, lease in self._leases.items():
-            if lease.until_us:
-                self._leases[fault_id] = msgspec.structs.replace(lease, until_us=lease.until_us + frozen_us)
+        for fault_id, fault in self._faults.items():
+            if fault.until_us:
+                self._faults[fault_id] = msgspec.structs.replace(fault, until_us=fault.until_us + frozen_us)
         return self.active()
 
     def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
-        """Scale the remaining time of every lease to a new pace, and return the updated leases."""
+        """Scale the remaining time of every fault to a new pace, and return the updated faults."""
         at_us = self._now_or_freeze_time(now)
         time_scale = self.pace / pace
         self.pace = pace
         self._version += 1
-        for fault_id, lease in self._leases.items():
-            if lease.until_us:
-                self._leases[fault_id] = msgspec.structs.replace(
-                    lease, until_us=at_us + round((lease.until_us - at_us) * time_scale)
+        for fault_id, fault in self._faults.items():
+            if fault.until_us:
+                self._faults[fault_id] = msgspec.structs.replace(
+                    fault, until_us=at_us + round((fault.until_us - at_us) * time_scale)
                 )
         return self.active()
 
@@ -229,17 +235,17 @@ class LeaseTable:
     def frozen(self) -> bool:
         return self._frozen_since is not None
 
-    def _bump_plan_version(self, lease: Lease) -> None:
-        if lease.plan.links or lease.plan.nodes:
+    def _bump_plan_version(self, fault: Lease) -> None:
+        if fault.plan.links or fault.plan.nodes:
             self._version += 1
 
 
-def describe_ended(leases: tuple[Lease, ...]) -> str:
-    """Return the response to a command that ended these leases."""
-    residues = sorted({lease.residue for lease in leases if lease.residue})
-    text = "ended " + ", ".join(f"#{lease.id} {display_command(lease.text)}" for lease in leases[:4])
-    more = f" and {len(leases) - 4} more" if len(leases) > 4 else ""
-    return text + more + (f" ({'; '.join(residues)})" if residues else "")
+def describe_ended(faults: tuple[Lease, ...]) -> str:
+    """Return the response to a command that ended these faults."""
+    damage = sorted({fault.residue for fault in faults if fault.residue})
+    text = "ended " + ", ".join(f"#{fault.id} {display_command(fault.text)}" for fault in faults[:4])
+    more = f" and {len(faults) - 4} more" if len(faults) > 4 else ""
+    return text + more + (f" ({'; '.join(damage)})" if damage else "")
 
 
 def _build_plan(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:

@@ -26,7 +26,7 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
-    lease: int = 0  # id of the fault to which drops are attributed
+    lease: int = 0  # the fault to which drops are attributed
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
 
@@ -45,13 +45,15 @@ class NodeFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
-    """All active faults. `version` increases with every change. A link or node that is not listed is healthy."""
+    """The conditions that every process must apply: all link and node faults, and the speed of the lab's clock.
+
+    `version` increases with every change. A link or node that is not listed is healthy.
+    """
 
     version: int = 0
     links: tuple[LinkFault, ...] = ()
     nodes: tuple[NodeFault, ...] = ()
-    # The speed of the lab's clock, where 1.0 is real time. Processes read the speed from the clock that they share.
-    # This field is only for display, and for notifying the processes that the speed has changed.
+    # The clock speed; 1.0 is real time. A change prompts the processes to reread it from their shared clock.
     pace: float = 1.0
 
 
@@ -74,7 +76,7 @@ PASS = Decision(delays_us=(0,))  # the message is delivered once, without delay
 
 
 def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
-    """Decide whether a message on this link is dropped, duplicated or delayed. `dice` is the caller's RNG."""
+    """Decide whether a message on this link is dropped, duplicated or delayed."""
     if fault is None:
         return PASS
     if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):

@@ -1,15 +1,15 @@
 """Stops a live node at the debugger's breakpoints.
 
-A *turn* is the handling of one input, and a *step* is a batch of consecutive turns. A breakpoint is a pattern that
-matches in one of two ways:
+A breakpoint is a pattern that matches in one of two ways:
 - It matches an incoming message. The node stops before it handles that message.
-- It matches a turn, such as one that changes the node's role. The node stops after that turn.
+- It matches a *turn*, the record of how the node handled one input, such as by changing its role. The node stops
+  before the next input.
 
-The node's driver takes the inputs for each step from an `Inbox`. It wraps the inbox in a `BreakpointInbox` only when
+The node's driver takes batches of inputs from an `Inbox`. It wraps the inbox in a `BreakpointInbox` only when
 breakpoints are needed, so other nodes have no overhead.
 
 Invariants:
-- A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
+- A stopped node has handled neither the matching message nor any later input, and handles none until it resumes.
 - On resume, the matching message is handled or dropped. It never triggers a breakpoint twice.
 """
 
@@ -23,13 +23,13 @@ from msgspec.structs import replace
 from cluster.causes.lab.breakpoints import should_stop_after, should_stop_before
 from cluster.causes.patterns import Pattern
 from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
-from cluster.node.inbox import Inbox, NumberedOrder
+from cluster.node.inbox import AwaitedCommand, Inbox
 from cluster.node.recorder import NodeTurnRecorder
 from cluster.telemetry.control import BreakpointReached
 
 
 class BreakpointHit(Exception):
-    """Raised to interrupt a step at a breakpoint; not an error. `report` is for the supervisor."""
+    """Raised to interrupt a batch of inputs at a breakpoint; not an error. `report` is for the supervisor."""
 
     def __init__(self, report: BreakpointReached) -> None:
         super().__init__("stopped at a breakpoint")
@@ -50,7 +50,7 @@ class BreakpointInbox:
         self.patterns: tuple[Pattern, ...] = ()
         self.version = 0
         self.is_stopped = False  # stopped at a breakpoint
-        self._stopped_before: FromPeer | FromGossip | None = None  # the message that triggered the last stop
+        self._matched_message: FromPeer | FromGossip | None = None  # the message that triggered the last stop
         self._drop_on_resume = False
 
     def __getattr__(self, name: str) -> Any:
@@ -59,15 +59,15 @@ class BreakpointInbox:
     def __len__(self) -> int:
         return len(self.inbox)
 
-    def take(self) -> Iterator[ReplicaInput | NumberedOrder]:
-        """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
+    def take(self) -> Iterator[ReplicaInput | AwaitedCommand]:
+        """Yield the next batch of inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
         inputs = self.inbox.take()
         for position, input in enumerate(inputs):
             if self._recorder.recent_turns is not None and self._matches_recent_turn():
                 raise self._stop(inputs[position:])
             if isinstance(input, FromPeer | FromGossip):
-                if input is self._stopped_before:
-                    self._stopped_before = None
+                if input is self._matched_message:
+                    self._matched_message = None
                     if self._drop_on_resume:
                         self._recorder.record_drop(
                             input.sender, self._recorder.replica.node, input.message, "dropped", 0
@@ -75,7 +75,7 @@ class BreakpointInbox:
                         self._drop_on_resume = False
                         continue
                 elif self._matches_message(input):
-                    self._stopped_before = input
+                    self._matched_message = input
                     raise self._stop(inputs[position:], input)
             yield input
         if self._recorder.recent_turns is not None and self._matches_recent_turn():
@@ -84,17 +84,19 @@ class BreakpointInbox:
     def resume(self, *, drop_message: bool) -> None:
         """Let the node continue. With `drop_message`, drop the message at which it stopped instead of handling it."""
         self.is_stopped = False
-        self._drop_on_resume = drop_message and self._stopped_before is not None
+        self._drop_on_resume = drop_message and self._matched_message is not None
 
     def _stop(
-        self, unhandled: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
+        self, unhandled: Sequence[ReplicaInput | AwaitedCommand], matched_message: FromPeer | FromGossip | None = None
     ) -> BreakpointHit:
-        """Requeue `unhandled` and return the exception to raise. `before` is the matching message, if there is one."""
+        """Requeue `unhandled` and return the exception to raise."""
         self.inbox.put_back(unhandled)
         self.is_stopped = True
         report = BreakpointReached(self._recorder.replica.node, self.version)
         return BreakpointHit(
-            report if before is None else replace(report, sender=before.sender, message=before.message)
+            report
+            if matched_message is None
+            else replace(report, sender=matched_message.sender, message=matched_message.message)
         )
 
     def _matches_message(self, input: FromPeer | FromGossip) -> bool:

@@ -66,7 +66,7 @@ class ClientPort:
 
     def _enqueue_requests(self, requests: list[FromClient]) -> None:
         if requests:
-            self._inbox.add_requests(requests)
+            self._inbox.add_client_requests(requests)
 
     def _reject(self, session: ClientSession, request: wire.ClientRequest, *, full: bool) -> None:
         if session.inflight >= INFLIGHT_MAX:
@@ -87,7 +87,7 @@ class ClientPort:
         if token is not None:
             if isinstance(command, Unwatch):
                 session.watches[command.watch] = None  # cancel only once; the id stays reserved until the watch ends
-            self._inbox.add_watch_command(token, command)
+            self._inbox.add_watch_request(token, command)
 
     def reply(self, token: int, reply: Reply, more: bool = False) -> None:
         """Buffer a reply until `flush`, or drop it if the client has left. `more` keeps the request open."""
@@ -114,7 +114,7 @@ class ClientPort:
         self._sessions_to_flush.pop(session, None)
         for request_id, token in session.watches.items():
             if token is not None:
-                self._inbox.add_watch_command(token, Unwatch(request_id))
+                self._inbox.add_watch_request(token, Unwatch(request_id))
         if session.inflight:
             self._open = {token: entry for token, entry in self._open.items() if entry[0] is not session}
 

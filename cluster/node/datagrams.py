@@ -15,7 +15,7 @@ from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
 from cluster.net import wire
 from cluster.node.listener import Identity
 from cluster.node.warning_log import WarningLog
-from cluster.runtime.platform import allow_datagram_size
+from cluster.runtime.platform.sockets import allow_datagram_size
 
 # Datagrams are dropped while the send buffer holds more than this, because they would be stale before they were sent.
 BUFFER_BYTES_MAX: Final = 256 * 1024

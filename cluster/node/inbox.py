@@ -1,9 +1,7 @@
-"""Bounded queues of the inputs for a node's next *step*: the batch of inputs that it handles together.
+"""Bounded queues of a node's inputs. I/O callbacks add inputs, and the node's driver takes them in batches.
 
-The node's I/O callbacks add inputs, and its main loop, the *driver*, takes them and passes them to the state machine.
-
-An *order* is an operator's command for this node, such as a leadership transfer. A *watch* is a client's subscription
-to changes in the key-value store. A *disk completion* reports that writes have become durable.
+There are three queues: messages from peers, client requests, and *control inputs* from the supervisor (operator
+commands, node lists and policy changes). The inbox also remembers which disk writes have become durable.
 
 Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.
@@ -27,21 +25,20 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import NodeId
 
-# The capacities of the three queues: peer and gossip messages, client requests, and orders.
 MESSAGES_MAX: Final = 8_192
 CLIENT_REQUESTS_MAX: Final = 8_192
-ORDERS_MAX: Final = 64
-# Inputs per queue and step. Limits how long the event loop goes without reading its sockets.
-STEP_INPUTS_MAX: Final = 512
+CONTROL_INPUTS_MAX: Final = 64
+# Inputs per queue and batch. Limits how long the event loop goes without reading its sockets.
+BATCH_INPUTS_MAX: Final = 512
 
 T = TypeVar("T")
 
 
-class NumberedOrder(msgspec.Struct, frozen=True):
-    """An order whose result the operator awaits. `request` is the id under which the node reports that result."""
+class AwaitedCommand(msgspec.Struct, frozen=True):
+    """An operator command whose result the node must report to the supervisor, under `request_id`."""
 
-    order: Order
-    request: int
+    command: Order
+    request_id: int
 
 
 class Inbox:
@@ -53,11 +50,11 @@ class Inbox:
         self._wake = wake
         self._messages: list[FromPeer | FromGossip] = []
         self._clients: list[FromClient] = []
-        self._orders: list[Order | Met | Retune | NumberedOrder] = []
-        self._durable_token = 0
+        self._control_inputs: list[Order | Met | Retune | AwaitedCommand] = []
+        self._durable_write_token = 0
 
     def __len__(self) -> int:
-        return len(self._messages) + len(self._clients) + len(self._orders) + (self._durable_token > 0)
+        return len(self._messages) + len(self._clients) + len(self._control_inputs) + (self._durable_write_token > 0)
 
     def add_peer_messages(self, sender: NodeId, messages: Sequence[RaftMessage]) -> None:
         """Queue the messages from one read of a peer's connection."""
@@ -71,7 +68,7 @@ class Inbox:
         """The number of client requests that still fit."""
         return CLIENT_REQUESTS_MAX - len(self._clients)
 
-    def add_requests(self, requests: list[FromClient]) -> None:
+    def add_client_requests(self, requests: list[FromClient]) -> None:
         """Queue client requests. The caller must check the capacity first, and reject the excess."""
         assert len(requests) <= self.free_request_slots, "the caller checks for room first"
         self._clients += requests
@@ -81,51 +78,48 @@ class Inbox:
         """Count a client request that was rejected because the queue was full."""
         self.overflowed += 1
 
-    def add_watch_command(self, token: int, command: Acknowledge | Unwatch) -> None:
-        """Queue a client's acknowledgement of a watch's changes (`Acknowledge`), or its cancellation (`Unwatch`).
-
-        `token` identifies the client request that started the watch.
-        """
-        if isinstance(command, Unwatch) or len(self._clients) < CLIENT_REQUESTS_MAX:
-            self._clients.append(FromClient(token, command))
+    def add_watch_request(self, watch_id: int, request: Acknowledge | Unwatch) -> None:
+        """Queue, as a client request, the acknowledgement or cancellation of a watch (a subscription to changes)."""
+        if isinstance(request, Unwatch) or len(self._clients) < CLIENT_REQUESTS_MAX:
+            self._clients.append(FromClient(watch_id, request))
             self._wake()
         else:  # the acknowledgement is dropped, and the watch is later cancelled as too slow
             self.overflowed += 1
 
-    def add_command(self, verb: str, argument: str, request: int = 0) -> None:
-        """Queue `Order(verb, argument)`, as a `NumberedOrder` if the id `request` is not 0."""
-        if len(self._orders) >= ORDERS_MAX:
+    def add_operator_command(self, verb: str, argument: str, request_id: int = 0) -> None:
+        """Queue a command such as a leadership transfer. With a `request_id`, its result is reported."""
+        if len(self._control_inputs) >= CONTROL_INPUTS_MAX:
             self.overflowed += 1
             return
-        order = Order(verb, argument)
-        self._orders.append(NumberedOrder(order, request) if request else order)
+        command = Order(verb, argument)
+        self._control_inputs.append(AwaitedCommand(command, request_id) if request_id else command)
         self._wake()
 
     def add_known_nodes(self, nodes: tuple[NodeId, ...]) -> None:
-        """Add an updated list of the cluster's nodes to the queue of orders. It includes nodes that joined later."""
-        self._orders.append(Met(nodes))
+        """Queue an updated list of the cluster's nodes, as a control input."""
+        self._control_inputs.append(Met(nodes))
         self._wake()
 
-    def add_retune(self, retune: Retune) -> None:
-        """Add new gossip and failure detector policies to the queue of orders, replacing any that are still there."""
-        self._orders = [order for order in self._orders if not isinstance(order, Retune)]
-        self._orders.append(retune)
+    def add_policy_change(self, retune: Retune) -> None:
+        """Queue new gossip and failure detector policies, as a control input that replaces any queued ones."""
+        self._control_inputs = [input for input in self._control_inputs if not isinstance(input, Retune)]
+        self._control_inputs.append(retune)
         self._wake()
 
-    def mark_durable(self, token: int) -> None:
-        """Queue a disk completion. `token` is the sequence number (from 1) of the last write that is durable."""
-        self._durable_token = token
+    def mark_durable(self, write_token: int) -> None:
+        """Record a disk completion: the `Persist` with this token (from 1) and all earlier ones are durable."""
+        self._durable_write_token = write_token
         self._wake()
 
-    def take(self) -> list[ReplicaInput | NumberedOrder]:
-        """Remove and return the next step's inputs: disk completion, orders, peer messages, then client requests."""
-        inputs: list[ReplicaInput | NumberedOrder] = []
-        if self._durable_token:
-            inputs.append(Persisted(self._durable_token))
-            self._durable_token = 0
-        if self._orders:
-            inputs += self._orders
-            self._orders.clear()
+    def take(self) -> list[ReplicaInput | AwaitedCommand]:
+        """Remove and return the next batch: disk completion, control inputs, peer messages, then client requests."""
+        inputs: list[ReplicaInput | AwaitedCommand] = []
+        if self._durable_write_token:
+            inputs.append(Persisted(self._durable_write_token))
+            self._durable_write_token = 0
+        if self._control_inputs:
+            inputs += self._control_inputs
+            self._control_inputs.clear()
         if self._messages:
             messages = _take_batch(self._messages)
             inputs += messages
@@ -133,13 +127,15 @@ class Inbox:
             inputs.append(FromClients(tuple(_take_batch(self._clients))))
         return inputs
 
-    def put_back(self, inputs: Sequence[ReplicaInput | NumberedOrder]) -> None:
+    def put_back(self, inputs: Sequence[ReplicaInput | AwaitedCommand]) -> None:
         """Put inputs that were taken but not handled back at the front of their queues."""
         self._messages[:0] = [input for input in inputs if isinstance(input, FromPeer | FromGossip)]
-        self._orders[:0] = [input for input in inputs if isinstance(input, Order | Met | Retune | NumberedOrder)]
+        self._control_inputs[:0] = [
+            input for input in inputs if isinstance(input, Order | Met | Retune | AwaitedCommand)
+        ]
         for input in inputs:
             if isinstance(input, Persisted):
-                self._durable_token = max(self._durable_token, input.token)
+                self._durable_write_token = max(self._durable_write_token, input.token)
             elif isinstance(input, FromClients):
                 self._clients[:0] = input.requests
 
@@ -154,7 +150,7 @@ class Inbox:
 
 
 def _take_batch(waiting: list[T]) -> list[T]:
-    """Remove and return as many items as one step may handle."""
-    taken = waiting[:STEP_INPUTS_MAX]
-    del waiting[:STEP_INPUTS_MAX]
+    """Remove and return as many items as fit in one batch."""
+    taken = waiting[:BATCH_INPUTS_MAX]
+    del waiting[:BATCH_INPUTS_MAX]
     return taken

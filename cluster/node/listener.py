@@ -25,7 +25,7 @@ from cluster.core.types import NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.warning_log import WarningLog
-from cluster.runtime.platform import set_connection_option
+from cluster.runtime.platform.sockets import set_connection_option
 
 CONNECTIONS_MAX: Final = 512
 # Above this many unauthenticated connections, the oldest is closed. A real peer authenticates within milliseconds and

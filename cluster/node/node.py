@@ -53,7 +53,6 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.events import NodeReady, NodeWarning
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
-from cluster.telemetry.turns import START
 
 EXIT_OK = 0
 EXIT_ENVIRONMENT = 4  # disk, port or supervisor cannot be used
@@ -91,7 +90,7 @@ class Node:
                 states.cancel()
                 self._transport.stop_dialing()
                 if code == EXIT_OK and self._storage is not None and self._driver is not None:
-                    self._storage.record_commit(self._driver.commit)
+                    self._storage.record_commit(self._driver.commit_index)
             return code
         except (PortUnavailable, StorageFailed, CorruptLog, NewerFormat, SupervisorUnreachable) as error:
             self.fail(str(error))
@@ -114,7 +113,7 @@ class Node:
         self._driver = driver = Driver(
             replica,
             epoch=spec.epoch,
-            freeze_gap_us=spec.policy.freeze_gap_us,
+            pause_gap_us=spec.policy.freeze_gap_us,
             lab_clock=lab_clock,
             shim=shim,
             warnings=self._warnings,
@@ -134,7 +133,7 @@ class Node:
         await self._transport.listen()
         driver.start(self._transport, self._storage, self._plan)
         if self._is_recording:
-            driver.record(self._control.send_turn_reports, START)
+            driver.start_tracing(self._control.send_turn_reports, is_process_start=True)
             driver.set_breakpoints(parse_breakpoints(self._breakpoints.patterns), self._breakpoints.version)
         self._report_ready(recovered, replica)
 
@@ -206,37 +205,40 @@ class Node:
                 self._driver.set_breakpoints(parse_breakpoints(message.patterns), message.version)
         elif isinstance(message, ResumeNodes):
             if self._driver is not None:
-                self._driver.resume(drop_message=self.spec.node in message.drop_at)
+                self._driver.resume_from_breakpoint(drop_message=self.spec.node in message.drop_at)
         elif isinstance(message, MembersChanged):
             self._members.update(message.members)
             if self._driver is not None:
                 self._driver.inbox.add_known_nodes(tuple(message.members))
         elif self._driver is not None:
-            self._driver.inbox.add_command(message.verb, message.argument, message.request)
+            self._driver.inbox.add_operator_command(message.verb, message.argument, message.request)
 
     def _set_plan(self, plan: FaultPlan) -> None:
         """Store the newest fault plan. A plan that arrives during startup is applied when the driver starts."""
         if plan.version >= self._plan.version:
             self._plan = plan
         if self._driver is not None and self._driver.started:
-            self._driver.apply(plan)
+            self._driver.apply_fault_plan(plan)
 
     def _set_raft_policy(self, raft: RaftPolicy) -> None:
         self._policy = msgspec.structs.replace(self._policy, raft=raft)
         if self._driver is not None:
-            self._driver.set_policy(raft)
+            self._driver.set_raft_policy(raft)
 
     def _tune(self, message: SetTuning) -> None:
         """Change gossip and failure detector settings. A node that is still starting builds its replica with them."""
         policy = message.apply_to(self._policy)
         if policy != self._policy and self._driver is not None:
-            self._driver.tune(policy)
+            self._driver.set_gossip_and_detector_policies(policy)
         self._policy = policy
 
     def _set_recording(self, *, on: bool) -> None:
         """Start or stop recording the debugger's trace. Repeating the current setting has no effect."""
         if self._driver is not None and on != self._is_recording:
-            self._driver.record(self._control.send_turn_reports if on else None)
+            if on:
+                self._driver.start_tracing(self._control.send_turn_reports)
+            else:
+                self._driver.stop_tracing()
         self._is_recording = on
 
     def _report_ready(self, recovered: RecoveredState, replica: Replica) -> None:
@@ -264,7 +266,7 @@ class Node:
         interval_s = self.spec.state_interval_us / 1e6
         due = loop.time() + interval_s * self._rng.random()
         while self._driver is not None:
-            self._control.queue_state(self._driver.state())
+            self._control.queue_state(self._driver.build_state_report())
             self._control.flush()
             due = max(due + interval_s, loop.time())
             await asyncio.sleep(due - loop.time())

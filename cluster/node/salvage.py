@@ -20,7 +20,7 @@ from cluster.core.errors import CorruptLog
 from cluster.core.raft.messages import Snapshot
 from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import lock_directory
-from cluster.storage import segment_files, snapshot_files, wal
+from cluster.storage import segment_files, snapshot_files, wal_replay
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
@@ -90,12 +90,12 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
     return None
 
 
-def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal.Replay, int]]:
+def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal_replay.Replay, int]]:
     """Replay the log's files, and yield each stretch with the size of the incomplete write at its end, or 0.
 
     After damage, append the error to `damage` and start a new stretch with the next file.
     """
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     cut_bytes = 0
     for path in paths:
         try:
@@ -103,11 +103,11 @@ def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Itera
         except CorruptLog as error:
             damage.append(error)
             yield replay, 0
-            replay = wal.Replay()
+            replay = wal_replay.Replay()
     yield replay, cut_bytes
 
 
 def _last_index_after_damage(damage: CorruptLog) -> int:
     """Return the highest index that is still readable after the damage in the same file, or 0."""
     path = Path(damage.path)
-    return wal.last_entry_after(read_file(path, NODE_FILE_BYTES_MAX), damage.offset) if path.is_file() else 0
+    return wal_replay.last_entry_after(read_file(path, NODE_FILE_BYTES_MAX), damage.offset) if path.is_file() else 0

@@ -17,7 +17,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from cluster.runtime.platform import DIRECT_WRITE_FLAGS
+from cluster.runtime.platform.files import DIRECT_WRITE_FLAGS
 from cluster.storage.segment_files import sync_data, write_at
 
 # A multiple of every device's sector and of the memory page.

@@ -28,7 +28,7 @@ from cluster.core.raft.ready import Persist
 from cluster.node.errors import StorageFailed
 from cluster.node.recovered_state import RecoveredState
 from cluster.node.segment_tail import SegmentTail
-from cluster.storage import segment_files, snapshot_files, wal
+from cluster.storage import segment_files, snapshot_files, wal, wal_replay
 from cluster.storage.wal_writer import WalWriter
 
 # Upper bounds on encoding overhead: per `Persist` (headers, hard state, truncation) and per entry (term, kind, length).
@@ -60,7 +60,7 @@ class SegmentedLog:
             needs_reset = replay.reconcile(snapshot, str(directory))  # may raise, so it runs before any file is changed
             torn_bytes = self._open_newest_segment(replay, segments, origin)
             self._last_index_before_segment = dict(replay.origins)  # segment -> the last index before it
-            self._oldest_segment = replay.oldest or 1
+            self._oldest_segment = replay.oldest_segment or 1
             if needs_reset and snapshot is not None:
                 self._write_and_sync(lambda: self._writer.encode_reset(snapshot.index, snapshot.term))
         except CorruptLog as error:
@@ -120,7 +120,7 @@ class SegmentedLog:
             finished = self._header
             self._tail = self._create_segment(tail.number + 1, sequence + 1, len(data))
             tail.close()
-            segment_files.mark_followed(segment_files.segment_path(self._directory, tail.number), finished)
+            segment_files.mark_has_next_segment(segment_files.segment_path(self._directory, tail.number), finished)
         self._last_index_before_segment.setdefault(self._tail.number, origin.last_index)
         self._tail.append(data)
         writer.mark_synced()
@@ -161,7 +161,7 @@ class SegmentedLog:
         os.close(self._directory_fd)
 
     def _open_newest_segment(
-        self, replay: wal.Replay, segments: Sequence[segment_files.Segment], origin: wal.Origin
+        self, replay: wal_replay.Replay, segments: Sequence[segment_files.Segment], origin: wal.Origin
     ) -> int:
         """Open the newest segment, or create the first. Return the size of the torn write that was zeroed."""
         if not segments:
@@ -169,12 +169,12 @@ class SegmentedLog:
             self._tail = self._create_segment(1, 1, 0)
             return 0
         self._writer = WalWriter(replay.salt, replay.sequence, origin)
-        segment_files.mark_all_followed(segments)
+        segment_files.repair_next_segment_flags(segments)
         newest = segments[-1]
         if newest.torn_bytes:
             segment_files.overwrite(newest.path, bytes(newest.torn_bytes), newest.valid_bytes)
         self._header = newest.header
-        self._tail = SegmentTail(newest.path, replay.segments, newest.size, newest.valid_bytes)
+        self._tail = SegmentTail(newest.path, replay.newest_segment, newest.size, newest.valid_bytes)
         return newest.torn_bytes
 
     def _create_segment(self, number: int, first_sequence: int, min_free_bytes: int) -> SegmentTail:

@@ -2,10 +2,10 @@
 
 A *request* (`Persist`) is data that the node needs to have on disk. Each request has an increasing number, its *token*.
 A *write* puts a group of requests on disk together. For example, the node submits requests 7, 8 and 9 and then calls
-`Storage.write`. The write reports token 9, which means that every request up to 9 is durable.
+`Storage.write`. The call returns token 9, which means that every request up to 9 is durable.
 
 A write normally blocks the event loop, because a thread handoff costs more than a fast write. A write that may be slow
-runs on a separate *storage thread* instead.
+runs on a separate *storage thread* instead, which passes the token to a callback when it has finished.
 
 Invariants:
 - Nothing is reported durable before it is on the device.
@@ -31,11 +31,11 @@ from cluster.core.types import Micros
 from cluster.node.segments import SegmentedLog
 
 # The most requests that the storage thread combines into one write. The size of each request is limited too.
-GROUP_COMMIT_WRITES_MAX: Final = 256
+GROUP_COMMIT_REQUESTS_MAX: Final = 256
 # The most requests that may wait to become durable. Raft's flow control stays far below this limit, so reaching it
 # counts as a disk failure.
-PENDING_WRITES_MAX: Final = 8_192
-_FSYNC_SAMPLES_MAX = 32
+PENDING_REQUESTS_MAX: Final = 8_192
+_DURATION_SAMPLES_MAX = 32
 # If a write blocks the event loop for longer than this, the storage thread takes over so that heartbeats continue.
 SLOW_WRITE_US: Final = 20_000
 THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000  # how long the storage thread is then used for all writes
@@ -78,19 +78,19 @@ class Storage:
         self._closing = False
         self._pending: deque[tuple[int, Micros]] = deque()
         self._submitted_this_step: list[Persist] = []
-        self._writes_in_thread = 0  # handed to the thread and not yet durable
+        self._requests_in_thread = 0  # handed to the thread and not yet durable
         self._use_thread_until_us: Micros = 0
         self._has_disk_failed = False
-        self._fsyncs_us: deque[Micros] = deque(maxlen=_FSYNC_SAMPLES_MAX)
+        self._write_durations_us: deque[Micros] = deque(maxlen=_DURATION_SAMPLES_MAX)
         self._thread = threading.Thread(target=self._run_thread, name="storage", daemon=True)
         self._thread.start()
 
-    def submit(self, persist: Persist, now_us: Micros) -> None:
-        """Queue a request for the next `write`. `now_us` is lab time."""
-        if len(self._pending) >= PENDING_WRITES_MAX:
-            self._on_failure(f"write queue full: {PENDING_WRITES_MAX} writes are pending")
+    def submit(self, persist: Persist, lab_us: Micros) -> None:
+        """Queue a request for the next `write`."""
+        if len(self._pending) >= PENDING_REQUESTS_MAX:
+            self._on_failure(f"write queue full: {PENDING_REQUESTS_MAX} writes are pending")
             return
-        self._pending.append((persist.token, now_us))
+        self._pending.append((persist.token, lab_us))
         self._submitted_this_step.append(persist)
 
     def write(self, *, use_thread: bool = False) -> int:
@@ -108,12 +108,12 @@ class Storage:
         # thread's earlier writes, during a disk fault, after a slow write, and for a new segment or a snapshot.
         if (
             use_thread
-            or self._writes_in_thread
+            or self._requests_in_thread
             or self._fault.mode != "ok"
             or started_us < self._use_thread_until_us
             or not self._segments.fits_current_segment(group)
         ):
-            self._writes_in_thread += len(group)
+            self._requests_in_thread += len(group)
             for persist in group:
                 self._queue.put(persist)
             return 0
@@ -135,13 +135,13 @@ class Storage:
             with suppress(OSError):  # best effort
                 self._segments.record_commit(commit)
 
-    def oldest_write_age_us(self, now_us: Micros) -> Micros:
-        """Return the age of the oldest request that is not yet durable, or 0 if idle. `now_us` is lab time."""
-        return now_us - self._pending[0][1] if self._pending else 0
+    def oldest_request_age_us(self, lab_us: Micros) -> Micros:
+        """Return the age of the oldest request that is not yet durable, or 0 if idle."""
+        return lab_us - self._pending[0][1] if self._pending else 0
 
-    def fsync_us(self) -> Micros:
+    def median_write_us(self) -> Micros:
         """Return the median duration of recent writes, including fsync."""
-        return int(statistics.median_low(self._fsyncs_us)) if self._fsyncs_us else 0
+        return int(statistics.median_low(self._write_durations_us)) if self._write_durations_us else 0
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         """Set the injected disk fault, which also applies to a write that is already waiting.
@@ -168,7 +168,7 @@ class Storage:
     # ---- write completion, on the event loop
 
     def _thread_write_done(self, count: int, token: int, duration_us: Micros) -> None:
-        self._writes_in_thread -= count
+        self._requests_in_thread -= count
         self._mark_durable(token, duration_us)
         self._on_durable(token)
 
@@ -176,7 +176,7 @@ class Storage:
         pending = self._pending
         while pending and pending[0][0] <= token:
             pending.popleft()
-        self._fsyncs_us.append(duration_us)
+        self._write_durations_us.append(duration_us)
 
     # ---- the storage thread
 
@@ -201,7 +201,7 @@ class Storage:
     def _take_write_group(self, first: Persist) -> list[Persist]:
         """Return `first` and the requests that are queued behind it, up to the limit for one write."""
         group = [first]
-        while len(group) < GROUP_COMMIT_WRITES_MAX:
+        while len(group) < GROUP_COMMIT_REQUESTS_MAX:
             try:
                 more = self._queue.get_nowait()
             except queue.Empty:

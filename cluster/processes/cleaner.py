@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from cluster.runtime.platform import close_all_but
+from cluster.runtime.platform.processes import close_all_but
 
 # Dying child processes may still write files while the removal begins.
 _REMOVE_ATTEMPTS = 50

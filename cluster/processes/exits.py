@@ -12,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.runtime.platform import VM_COUNTERS_FILE
+from cluster.runtime.platform.processes import VM_COUNTERS_FILE
 
 FROM_OUTSIDE = "from outside"  # describes a signal that faultline did not send
 LOG_TAIL_LINES_MAX = 10

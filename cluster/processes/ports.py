@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from itertools import islice
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.runtime.platform import ephemeral_ports
+from cluster.runtime.platform.sockets import ephemeral_ports
 
 _PORT_MIN = 15_000
 _PORT_MAX = 65_535

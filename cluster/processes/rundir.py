@@ -20,7 +20,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
+from cluster.runtime.platform.sockets import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"

@@ -32,7 +32,7 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import Micros
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.processes.limits import describe_limit_error
-from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
+from cluster.runtime.platform.processes import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
 from cluster.runtime.process_tree import become_leader, kill_remaining, signal_trees
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 

@@ -22,7 +22,7 @@ from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros, NodeId
 from cluster.sim.disk_stages import RecoveredState, RemoveSegments, Stage
 from cluster.sim.rng import SeededRng
-from cluster.storage import wal
+from cluster.storage import wal, wal_replay
 from cluster.storage.wal_writer import WalWriter
 
 # Small segments, so that logs roll over in the middle of a run.
@@ -250,7 +250,7 @@ class DiskFiles:
 
     def recover(self) -> RecoveredState:
         """Replay the segments, truncate a torn tail, and prepare the writer to append after it."""
-        replay = wal.Replay()
+        replay = wal_replay.Replay()
         offset = 0
         for number, segment in self._segments.items():
             offset = replay.apply_segment(

@@ -19,8 +19,8 @@ import msgspec
 
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.messages import Snapshot
-from cluster.runtime.platform import sync_to_device
-from cluster.storage import snapshot_files, wal
+from cluster.runtime.platform.files import sync_to_device
+from cluster.storage import snapshot_files, wal, wal_replay
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
@@ -57,16 +57,16 @@ def list_segments(directory: Path) -> list[Path]:
     return sorted(directory.glob(_PATTERN))
 
 
-def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
+def read(directory: Path) -> tuple[wal_replay.Replay, list[Segment], Snapshot | None]:
     """Replay a log without changing any file. Return the replayed state, the segments and the newest snapshot.
 
-    The caller must check that the state and the snapshot are consistent (see `wal.Replay.reconcile`).
+    The caller must check that the state and the snapshot are consistent (see `wal_replay.Replay.reconcile`).
     """
     snapshot = snapshot_files.read_newest(directory)
     paths = list_segments(directory)
     if snapshot is not None and not paths:
         raise missing_log_error(directory, snapshot)
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     return replay, [read_segment(replay, path, last=path == paths[-1]) for path in paths], snapshot
 
 
@@ -77,7 +77,7 @@ def missing_log_error(directory: Path, snapshot: Snapshot) -> CorruptLog:
     )
 
 
-def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
+def read_segment(replay: wal_replay.Replay, path: Path, *, last: bool) -> Segment:
     """Apply the next segment to `replay`. On `CorruptLog`, `replay` holds the records before the damage."""
     data = read_file(path, NODE_FILE_BYTES_MAX)
     header = wal.decode_header(data, str(path))
@@ -92,7 +92,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
         raise CorruptLog(
             str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}"
         )
-    if last and header.followed:
+    if last and header.has_next_segment:
         raise CorruptLog(str(path), len(data), "the log continues in another segment file, which is missing")
     return Segment(path, header, len(data), written, len(data[written:].rstrip(b"\x00")))
 
@@ -123,20 +123,20 @@ def create(
     return path, header
 
 
-def mark_followed(path: Path, header: wal.SegmentHeader) -> None:
-    """Durably set the `followed` flag in a segment's header, so that the loss of the next segment can be detected.
+def mark_has_next_segment(path: Path, header: wal.SegmentHeader) -> None:
+    """Durably set `has_next_segment` in a segment's header, so that the loss of the next segment can be detected.
 
     Call this after creating the next segment, and before writing any record to that segment.
     """
     # The header fits in one sector, so the write is atomic.
-    overwrite(path, msgspec.structs.replace(header, followed=True).encode(), 0)
+    overwrite(path, msgspec.structs.replace(header, has_next_segment=True).encode(), 0)
 
 
-def mark_all_followed(segments: Sequence[Segment]) -> None:
-    """Set `followed` on every segment but the last. A crash or an earlier release may have left the flag unset."""
+def repair_next_segment_flags(segments: Sequence[Segment]) -> None:
+    """Set `has_next_segment` on all segments but the last. A crash or an earlier release may have left it unset."""
     for segment in segments[:-1]:
-        if not segment.header.followed:
-            mark_followed(segment.path, segment.header)
+        if not segment.header.has_next_segment:
+            mark_has_next_segment(segment.path, segment.header)
 
 
 def overwrite(path: Path, data: bytes, offset: int) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from cluster.sim.repro import build_repro, encode_repro
-from cluster.sweep.seeds import SweepTotals
+from cluster.sweep.totals import SweepTotals
 from cluster.text.output_files import write_atomically
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from cluster.core.errors import CorruptLog
-from cluster.storage import wal
+from cluster.storage import wal, wal_replay
 from tests.e2e import cli_process
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
@@ -39,12 +39,12 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 
 def _written(segment: bytes) -> bytes:
-    return segment[: wal.Replay().apply_segment(segment, "wal", last=True)]
+    return segment[: wal_replay.Replay().apply_segment(segment, "wal", last=True)]
 
 
 def read(segment: bytes) -> Found:
     """Replay a segment and return the recovered state, or the offset at which it is rejected."""
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     try:
         replay.apply_segment(segment, "wal", last=True)
     except CorruptLog as corrupt:

@@ -1,4 +1,8 @@
-"""The inputs of `Gossip.step` and its output, `GossipReady` (named after `Ready` in etcd's raft package)."""
+"""The inputs of `Gossip.step` and its output, `GossipReady` (named after `Ready` in etcd's raft package).
+
+Each node publishes its own *application keys*, which gossip copies to all other nodes. A *rumour* is an application key
+that an operator sets in order to watch it spread.
+"""
 
 from __future__ import annotations
 
@@ -44,13 +48,13 @@ GossipInput = Tick | GossipReceived | SetKey | DeleteKey | RemoveNode
 class RumourReceived(msgspec.Struct, frozen=True):
     """This node received a new version of the rumour `key`, which the node `origin` published.
 
-    `teller` is the peer that sent it, or this node if it is the origin.
+    On the origin itself, `sender` is the origin too.
     """
 
     key: str
     origin: NodeId
     version: int
-    teller: NodeId
+    teller: NodeId = msgspec.field(name="teller")
     text: str
 
 
@@ -59,8 +63,8 @@ class GossipReady(msgspec.Struct):
 
     Attributes:
         sends: The messages to send, in order.
-        evidence: Input for the failure detector: already known nodes whose generation or heartbeat advanced.
-        learned: Newly received rumours, for telemetry.
+        advanced_heartbeats: For the failure detector: the known nodes whose generation or heartbeat advanced.
+        new_rumours: For telemetry.
     """
 
     sends: list[tuple[NodeId, GossipMessage]] = msgspec.field(default_factory=list)

@@ -33,6 +33,7 @@ from cluster.core.raft.messages import (
     Snapshot,
     TimeoutNow,
 )
+from cluster.core.raft.progress import FollowerProgress
 from cluster.core.raft.ready import (
     ChangeMembership,
     Compact,
@@ -111,7 +112,7 @@ class Raft:
                 f"the log {base[0] + 1}..{base[0] + len(entries)} is not contiguous with the snapshot at {covered}"
             )
         self.state = RaftState(node, voters, policy, dice, hard, entries, snapshot, base)
-        self.due_us: Micros = 0  # the first `Tick` is due immediately, to start the election timer
+        self.due_us: Micros = 0  # 0: the first `Tick` is due immediately, to start the election timer
 
     def retune(self, policy: RaftPolicy) -> None:
         """Replace the policy at runtime. Timers that are already running keep their deadlines.
@@ -141,7 +142,7 @@ class Raft:
         else:
             INPUT_HANDLERS[type(input)](state, input, now)
         _finish_step(state, ready, now)
-        self.due_us = _due_us(state)
+        self.due_us = _compute_deadline(state)
         return ready
 
     def deadline(self) -> Micros:
@@ -149,7 +150,7 @@ class Raft:
         return self.due_us
 
     def check(self, wish: ChangeMembership | TransferLeadership) -> None:
-        """Validate the request `wish` without executing it.
+        """Validate a request without executing it.
 
         Raise `UsageError` if it is invalid, or `TemporarilyUnavailable` if a retry may succeed.
         """
@@ -224,10 +225,11 @@ class Raft:
         """Return the last `limit` runs of entries with the same term as (first index, term), oldest first."""
         return self.state.log.runs(limit)
 
-    def progress(self, now: Micros) -> tuple[tuple[NodeId, int, int, str, Micros], ...]:
-        """Return (node, next index, match index, state, time since last response) per follower; () on a non-leader."""
+    def progress(self, now: Micros) -> tuple[FollowerProgress, ...]:
+        """Return the replication progress of each follower, or () if this node is not the leader."""
         return tuple(
-            (peer, p.next_index, p.match_index, p.state, now - p.acked_us) for peer, p in self.state.progress.items()
+            FollowerProgress(peer, p.next_index, p.match_index, p.state, now - p.acked_us)
+            for peer, p in self.state.progress.items()
         )
 
     def quorum_age_us(self, now: Micros) -> Micros:
@@ -359,8 +361,8 @@ def _finish_step(state: RaftState, ready: Ready, now: Micros) -> None:
         _collect_committed(state, ready)
 
 
-def _due_us(state: RaftState) -> Micros:
-    """Return the time at which the next `Tick` is due."""
+def _compute_deadline(state: RaftState) -> Micros:
+    """Return the earliest time at which a timer expires, or 0 if work is waiting."""
     if state.election_due_us is None or state.applied < state.commit:
         return 0
     if state.role is not Role.LEADER:
@@ -372,13 +374,21 @@ def _due_us(state: RaftState) -> Micros:
     return due_us if state.transfer is None else min(due_us, state.transfer.deadline_us)
 
 
-def _persist(state: RaftState, hard: HardState | None, now: Micros) -> None:
+def _persist(state: RaftState, hard_state: HardState | None, now: Micros) -> None:
     """Put the step's changes to the term, vote, log and snapshot into one `Persist`."""
     last = state.log.last_index
     first = state.unsaved_from if state.unsaved_from is not None else last + 1
-    token = state.storage.submit(hard, last, now)
+    token = state.storage.submit(hard_state, last, now)
     persist = Persist(
-        token, hard, state.truncated_from, first, tuple(state.log.slice(first, last)), None, False, 0, state.commit
+        token,
+        hard_state,
+        state.truncated_from,
+        first,
+        tuple(state.log.slice(first, last)),
+        None,
+        False,
+        0,
+        state.commit,
     )
     state.ready.persist = persist if state.unsaved_snapshot is None else _with_snapshot(state, persist)
     state.truncated_from = state.unsaved_from = state.unsaved_snapshot = None

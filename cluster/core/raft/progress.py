@@ -10,10 +10,11 @@ As in etcd, the follower is in one of three states:
 from __future__ import annotations
 
 from collections import deque
+from typing import NamedTuple
 
 from cluster.core.raft.in_flight import SnapshotStream
 from cluster.core.raft.messages import Snapshot
-from cluster.core.types import Micros
+from cluster.core.types import Micros, NodeId
 
 PROBE = "probe"
 REPLICATE = "replicate"
@@ -120,3 +121,13 @@ class Progress:
         self._probed = False
         self._in_flight.clear()
         return True
+
+
+class FollowerProgress(NamedTuple):
+    """A leader's view of one follower, for telemetry. `state` is "probe", "replicate" or "snapshot"."""
+
+    node: NodeId
+    next_index: int
+    match_index: int
+    state: str
+    since_last_response_us: Micros

@@ -4,12 +4,14 @@ The caller processes a `Ready` in this order:
 
 1. Start writing `persist`.
 2. Send `sends`. They need not wait for the write: Raft holds back dependent messages until it receives `Persisted`.
-3. Restore the state machine from `snapshot`.
+3. Restore the state machine from `snapshot_to_restore`.
 4. Apply `committed`.
 5. Serve `reads`.
 
-`events` are for telemetry. The class names of events, `Tick`, `Received`, `Persisted` and `Froze` are stored in
-recordings, so do not rename them. No type here has reference cycles, so all opt out of garbage collector tracking.
+`events` are for telemetry.
+
+Recordings store the field names of inputs and events, so a renamed field keeps its old name with `field(name=...)`.
+No type here has reference cycles, so all opt out of garbage collector tracking.
 """
 
 from __future__ import annotations
@@ -22,6 +24,8 @@ from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, RaftMessage, Snapshot
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import Micros, NodeId, Role
+
+# ---- inputs ----------------------------------------------------------------------------------------------------------
 
 
 class Tick(msgspec.Struct, frozen=True, gc=False):
@@ -64,7 +68,7 @@ class TransferLeadership(msgspec.Struct, frozen=True, gc=False):
 
 
 class ChangeMembership(msgspec.Struct, frozen=True, gc=False):
-    """Requests a membership change: `add` voters, `remove` voters or learners, and make the nodes in `learn` learners.
+    """Requests a membership change: `add` voters, `remove` voters or learners, and `add_learners`.
 
     The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.rejection`.
     """
@@ -90,14 +94,17 @@ class Compact(msgspec.Struct, frozen=True, gc=False):
 RaftInput = Tick | Received | Persisted | Propose | ReadIndex | TransferLeadership | ChangeMembership | Froze | Compact
 
 
+# ---- outputs ---------------------------------------------------------------------------------------------------------
+
+
 class Persist(msgspec.Struct, frozen=True, gc=False):
-    """A disk write: store `hard` (term and vote) and `snapshot`, truncate the log, then append `entries`.
+    """A disk write: store `hard_state` (term and vote) and `snapshot`, truncate the log, then append `entries`.
 
     Attributes:
         token: The value to pass back in `Persisted`.
         truncate_from: The first index to delete, if any.
         first_index: The log index of `entries[0]`.
-        installed: The snapshot came from the leader. Discard the existing log and start a new one after the snapshot.
+        is_leader_snapshot: The snapshot came from the leader. Discard the log and start a new one after the snapshot.
         keep_from: With a snapshot, the first index that the log on disk must retain.
         commit: The commit index, or 0 if unknown. Raft does not need it after a restart. It is stored so that a check
             can later verify that the committed entries still exist.
@@ -128,24 +135,27 @@ class ReadRejected(msgspec.Struct, frozen=True, gc=False):
     reason: str
 
 
+# ---- events ----------------------------------------------------------------------------------------------------------
+
+
 class RoleChanged(msgspec.Struct, frozen=True, gc=False):
-    """A new role, term or leader. `why` describes `cause` for display."""
+    """A new role, term or leader. `cause_text` describes `cause` for display."""
 
     role: Role
     term: int
     leader: NodeId | None
-    why: str
+    why: str = msgspec.field(name="why")
     cause: RoleReason | None = None
 
 
 class VoteDecided(msgspec.Struct, frozen=True, gc=False):
-    """A vote that this node granted or rejected. `reason` describes `cause` for display."""
+    """A vote that this node granted or rejected. `cause_text` describes `cause` for display."""
 
     candidate: NodeId
     term: int
-    pre: bool
+    pre: bool = msgspec.field(name="pre")
     granted: bool
-    reason: str
+    reason: str = msgspec.field(name="reason")
     cause: VoteReason | None = None
 
 
@@ -154,9 +164,9 @@ class VoteHeard(msgspec.Struct, frozen=True, gc=False):
 
     voter: NodeId
     term: int
-    pre: bool
+    pre: bool = msgspec.field(name="pre")
     granted: bool
-    reason: str
+    reason: str = msgspec.field(name="reason")
 
 
 class Truncated(msgspec.Struct, frozen=True, gc=False):
@@ -168,9 +178,9 @@ class Truncated(msgspec.Struct, frozen=True, gc=False):
 
 
 class StorageStalled(msgspec.Struct, frozen=True, gc=False):
-    """The leader is stepping down because a disk write has been pending for `since_us`."""
+    """The leader is stepping down because a disk write has been pending for `pending_for_us`."""
 
-    since_us: Micros
+    since_us: Micros = msgspec.field(name="since_us")
 
 
 class SnapshotTaken(msgspec.Struct, frozen=True, gc=False):
@@ -217,7 +227,7 @@ class Ready(msgspec.Struct, gc=False):
 
     persist: Persist | None = None
     sends: list[tuple[NodeId, RaftMessage]] = msgspec.field(default_factory=list)
-    snapshot: Snapshot | None = None  # restore the state machine from this before applying entries
+    snapshot: Snapshot | None = None  # received from the leader
     committed_first: int = 0  # the index of `committed[0]`
     committed: Sequence[Entry] = ()
     leader_commit: int = 0  # the new commit index, if this node advanced it as the leader

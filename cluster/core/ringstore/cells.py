@@ -20,8 +20,8 @@ class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         value: None marks a tombstone.
-        over: The timestamp of the cell that the writer had read, or 0. It never affects which cell wins. Replicas use
-            it to detect concurrent writes, which last-write-wins would otherwise hide.
+        read_timestamp: The timestamp of the cell that the writer had read, or 0. It never affects which cell wins.
+            Replicas use it to detect concurrent writes, which last-write-wins would otherwise hide.
     """
 
     stamp: int

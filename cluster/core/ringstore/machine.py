@@ -25,6 +25,8 @@ from cluster.core.ringstore.hints import HintedHandoff
 from cluster.core.ringstore.messages import (
     Applied,
     DifferingRows,
+    DigestCheck,
+    DigestCheckResponse,
     Fetch,
     Fetched,
     LeafHashes,
@@ -34,8 +36,6 @@ from cluster.core.ringstore.messages import (
     Rejected,
     Reply,
     RingRequest,
-    Sample,
-    Sampled,
     ShadowRequest,
     ShadowResponse,
     StreamPage,
@@ -200,7 +200,7 @@ class RingStore:
             self._topology.on_ring_changed()
 
     def _on_ranges_streamed(self, input: RangesStreamed) -> None:
-        self._topology.record_ranges_streamed(input.author, input.node, input.epoch)
+        self._topology.record_ranges_streamed(input.new_owner, input.node, input.epoch)
 
     # ---- as a replica -------------------------------------------------------------------------------------------
 
@@ -277,8 +277,8 @@ _MESSAGE_HANDLERS: dict[type[Message], Callable[[RingStore, NodeId, Any], None]]
     Fetched: lambda store, sender, message: store._reads.on_response(sender, message),
     LeafHashes: lambda store, sender, message: store._repairs.on_request(sender, message),
     DifferingRows: lambda store, sender, message: store._repairs.on_response(sender, message),
-    Sample: lambda store, sender, message: store._sampling.on_request(sender, message),
-    Sampled: lambda store, sender, message: store._sampling.on_response(message),
+    DigestCheck: lambda store, sender, message: store._sampling.on_request(sender, message),
+    DigestCheckResponse: lambda store, sender, message: store._sampling.on_response(message),
     StreamRequest: lambda store, sender, message: store._streams.on_request(sender, message),
     StreamPage: lambda store, sender, message: store._streams.on_page(sender, message),
     Rejected: RingStore._on_rejected,
@@ -287,4 +287,4 @@ _MESSAGE_HANDLERS: dict[type[Message], Callable[[RingStore, NodeId, Any], None]]
 }
 # Requests that are rejected if their sender was removed. Stream requests are exempt, because a rejoining node streams
 # its ranges before every peer has learned that it is rejoining.
-_MEMBER_ONLY_REQUESTS = (Mutate, Fetch, LeafHashes, Sample)
+_MEMBER_ONLY_REQUESTS = (Mutate, Fetch, LeafHashes, DigestCheck)

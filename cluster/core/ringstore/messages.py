@@ -3,7 +3,8 @@
 The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
 
 A *row* maps columns to timestamped values, called *cells*, and its *digest* is its hash. A *leaf* is a bucket of rows
-that anti-entropy compares by one hash. The *shadow round* is the startup phase in which a node learns the ring.
+that anti-entropy compares by one hash. A *token* is a position on the hash ring. The *shadow round* is the startup
+phase in which a node learns the ring.
 """
 
 from __future__ import annotations
@@ -51,11 +52,11 @@ class Fetched(msgspec.Struct, frozen=True, array_like=True, tag="g"):
 
 
 class LeafHashes(msgspec.Struct, frozen=True, array_like=True, tag="l"):
-    """An anti-entropy request with the sender's leaf hashes for the token range `(after, end]`."""
+    """An anti-entropy request with the sender's leaf hashes for the range `(start_token, end_token]`."""
 
     id: int
-    after: int
-    end: int
+    start_token: int
+    end_token: int
     hashes: tuple[int, ...]
 
 
@@ -67,7 +68,7 @@ class DifferingRows(msgspec.Struct, frozen=True, array_like=True, tag="d"):
     rows: dict[str, dict[str, Cell]]
 
 
-class Sample(msgspec.Struct, frozen=True, array_like=True, tag="s"):
+class DigestCheck(msgspec.Struct, frozen=True, array_like=True, tag="s"):
     """Asks whether the receiver's row for `key` has this digest."""
 
     id: int
@@ -75,19 +76,19 @@ class Sample(msgspec.Struct, frozen=True, array_like=True, tag="s"):
     digest: int
 
 
-class Sampled(msgspec.Struct, frozen=True, array_like=True, tag="t"):
-    """The response to `Sample`. `is_match` is true if the two digests are equal."""
+class DigestCheckResponse(msgspec.Struct, frozen=True, array_like=True, tag="t"):
+    """The response to `DigestCheck`. `is_match` is true if the two digests are equal."""
 
     id: int
     is_match: bool
 
 
 class StreamRequest(msgspec.Struct, frozen=True, array_like=True, tag="S"):
-    """Requests the page of rows in the token range `(after, end]` that follows `after_key`."""
+    """Requests a page of the rows in `(start_token, end_token]`, beginning with the key after `after_key`."""
 
     id: int
-    after: int
-    end: int
+    start_token: int
+    end_token: int
     after_key: str = ""
 
 
@@ -100,7 +101,7 @@ class StreamPage(msgspec.Struct, frozen=True, array_like=True, tag="P"):
 
 
 class Rejected(msgspec.Struct, frozen=True, array_like=True, tag="x"):
-    """Rejects request `id` because its sender was removed from the ring. `member` is that sender's ring entry."""
+    """Rejects request `id` because the requester was removed from the ring. `member` is the requester's entry."""
 
     id: int
     member: Member
@@ -111,9 +112,9 @@ class ShadowRequest(msgspec.Struct, frozen=True, array_like=True, tag="h"):
 
 
 class ShadowResponse(msgspec.Struct, frozen=True, array_like=True, tag="H"):
-    """The response to `ShadowRequest`. If the responder is still starting too, `live` is False and `ring` is empty."""
+    """The response to `ShadowRequest`. `ring` is empty if the responder is still starting too."""
 
-    live: bool
+    is_serving: bool
     ring: dict[NodeId, Member] = {}
 
 
@@ -128,8 +129,8 @@ Message = (
     | Fetched
     | LeafHashes
     | DifferingRows
-    | Sample
-    | Sampled
+    | DigestCheck
+    | DigestCheckResponse
     | StreamRequest
     | StreamPage
     | Rejected
@@ -144,10 +145,10 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
     Attributes:
         values: The new value of each column. None deletes the column.
         level: The consistency level.
-        stamp: The client's timestamp. With 0, the coordinator assigns one when it handles the request, so a write that
-            was delayed in a socket can overwrite later writes.
-        over: For each column, the timestamp of the cell that the client had read before this write. Replicas use it to
-            detect concurrent writes.
+        timestamp: The client's timestamp. With 0, the coordinator assigns one when it handles the request, so a write
+            that was delayed in a socket can overwrite later writes.
+        read_timestamps: For each column, the timestamp of the cell that the client had read before this write.
+            Replicas use it to detect concurrent writes.
     """
 
     key: str
@@ -173,7 +174,7 @@ class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):
 
     Attributes:
         outcome: "ok", "fail" (definitely no effect) or "unknown" (some replicas may have the write).
-        stamp: The timestamp of a write.
+        timestamp: The timestamp of a write.
         cells: The result of a read.
         nodes: The replicas that acknowledged the write or responded to the read, in order of response.
         ring: The result of a `RingRequest`.

@@ -190,9 +190,8 @@ class NodeState:
         else:
             self.effects.append(Send(to, message))
 
-    def reply(self, token: int, reply: Reply) -> None:
-        """Reply to the client request whose id is `token`."""
-        self.effects.append(SendReply(token, reply))
+    def reply(self, client_request_id: int, reply: Reply) -> None:
+        self.effects.append(SendReply(client_request_id, reply))
 
     def trace(self, event: str, **fields: Any) -> None:
         """Emit a diagnostic event, as a `Trace` effect."""
@@ -231,9 +230,9 @@ class NodeState:
         self._persisting[write.token] = (write, callback)
         self.effects.append(write)
 
-    def on_persisted(self, token: int) -> None:
-        """Apply the completed disk write whose id is `token` to the in-memory rows, and run its callback."""
-        write, callback = self._persisting.pop(token)
+    def on_persisted(self, write_id: int) -> None:
+        """Apply a completed disk write to the in-memory rows, and run its callback."""
+        write, callback = self._persisting.pop(write_id)
         if write.wipe:
             self.rows.clear()
         for key, cells in write.rows:

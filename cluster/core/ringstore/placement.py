@@ -21,7 +21,7 @@ import msgspec
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.types import NodeId
 
-# The statuses of nodes that serve reads, and of nodes that are still joining. FILLED is in both lists: such a node has
+# The statuses of nodes that serve reads, and of nodes that are still joining. STREAMED is in both: such a node has
 # copied its rows and serves reads, but the previous owners of its ranges still receive writes.
 _READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
 _JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)

@@ -23,7 +23,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import NodeId
 
 IN_FLIGHT_MAX = 4_096
-NO_CLIENT = 0  # the `PendingRead.token` of a background read, which has no client to reply to
+NO_CLIENT = 0  # the `client_request_id` of a background read, which has no client to reply to
 NOT_A_MEMBER_ERROR = "this node is not a member of the ring"
 # The values of `RingstorePolicy.read_repair`.
 BLOCKING = "blocking"
@@ -32,9 +32,9 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """A read in flight. `token` identifies the client's request. `required` says how many replicas must respond."""
+    """A read in flight. `required` says how many replicas must respond."""
 
-    token: int
+    client_request_id: int
     read: Read
     required: RequiredResponses
     contacted: list[NodeId]  # the replicas that were queried first
@@ -54,26 +54,27 @@ class ReadCoordinator:
         self._pending_reads: dict[int, PendingRead] = {}
         self._repairs: dict[int, int] = {}  # repair message id -> read id
 
-    def begin(self, token: int, read: Read) -> None:
+    def begin(self, client_request_id: int, read: Read) -> None:
         """Start a client read: query the preferred replicas, or fail immediately if too few are alive."""
         state = self._state
         replicas = state.placement.of(read.key)
         if read.level == EACH_QUORUM:
-            state.reply(token, Reply("fail", "EACH_QUORUM is supported only for writes"))
+            state.reply(client_request_id, Reply("fail", "EACH_QUORUM is supported only for writes"))
             return
         if len(self._pending_reads) >= IN_FLIGHT_MAX:
-            state.reply(token, Reply("fail", "overloaded"))
+            state.reply(client_request_id, Reply("fail", "overloaded"))
             return
         required = required_responses(read.level, replicas, state.own_dc, state.placement.dc_of)
         order = self._replicas_by_preference([node for node in replicas.natural if state.alive(node)])
         if not required.is_met_by(map(state.placement.dc_of, order)):
             state.reply(
-                token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive")
+                client_request_id,
+                Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive"),
             )
             return
         needed = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
         request_id = state.next_id()
-        self._pending_reads[request_id] = PendingRead(token, read, required, order[:needed], order[needed:])
+        self._pending_reads[request_id] = PendingRead(client_request_id, read, required, order[:needed], order[needed:])
         for number, node in enumerate(order[:needed]):
             state.send(node, Fetch(request_id, read.key, digest_only=number > 0))
         state.call_later(state.policy.speculate_us, self._speculate, request_id)
@@ -116,8 +117,8 @@ class ReadCoordinator:
     def fail_all(self) -> None:
         """Fail all reads in flight. Call this when this node is removed, because its own responses no longer count."""
         for pending_read in self._pending_reads.values():
-            if pending_read.token != NO_CLIENT:
-                self._state.reply(pending_read.token, Reply("fail", NOT_A_MEMBER_ERROR))
+            if pending_read.client_request_id != NO_CLIENT:
+                self._state.reply(pending_read.client_request_id, Reply("fail", NOT_A_MEMBER_ERROR))
         self._pending_reads.clear()
         self._repairs.clear()
 
@@ -210,8 +211,10 @@ class ReadCoordinator:
         cells: dict[str, Cell] = {
             name: cell for name, cell in pending_read.result.items() if not columns or name in columns
         }
-        if pending_read.token != NO_CLIENT:
-            self._state.reply(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.quorum_replicas))
+        if pending_read.client_request_id != NO_CLIENT:
+            self._state.reply(
+                pending_read.client_request_id, Reply("ok", cells=cells, nodes=pending_read.quorum_replicas)
+            )
             self._state.trace("read", key=pending_read.read.key, responders=list(pending_read.quorum_replicas))
 
     # ---- time -------------------------------------------------------------------------------------------------------
@@ -232,9 +235,9 @@ class ReadCoordinator:
             return
         for repair in pending_read.repairs:
             self._repairs.pop(repair, None)
-        if pending_read.token != NO_CLIENT:
+        if pending_read.client_request_id != NO_CLIENT:
             self._state.reply(
-                pending_read.token,
+                pending_read.client_request_id,
                 Reply("fail", "timed out waiting for enough replicas to respond", nodes=tuple(pending_read.digests)),
             )
             self._state.trace("read", key=pending_read.read.key, responders=[], heard=list(pending_read.digests))

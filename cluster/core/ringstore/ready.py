@@ -1,4 +1,4 @@
-"""The inputs and outputs of the ring store's state machine, which does no I/O itself.
+"""The inputs and effects of the ring store's state machine, which does no I/O itself.
 
 A *runtime* passes in one input at a time, and performs the returned *effects* in order. For example, a replica that
 receives a write (`MessageReceived`) returns the effect `Persist`. The runtime writes to disk and then passes in
@@ -31,14 +31,14 @@ class MessageReceived(msgspec.Struct, frozen=True):
 
 
 class RequestReceived(msgspec.Struct, frozen=True):
-    """A client request. The runtime chooses `token` and uses it to route the reply."""
+    """A client request. The runtime chooses `client_request_id` and uses it to route the reply."""
 
     token: int
     request: Request
 
 
 class Persisted(msgspec.Struct, frozen=True):
-    """Reports that the `Persist` with the same `token` is durable."""
+    """Reports that the `Persist` with the same `write_id` is durable."""
 
     token: int
 
@@ -50,24 +50,18 @@ class SuspicionsChanged(msgspec.Struct, frozen=True):
 
 
 class RingUpdate(msgspec.Struct, frozen=True):
-    """Ring entries learned from other nodes. A ring entry (`Member`) holds one node's status and ring position."""
+    """Ring entries learned from other nodes. Each holds one node's status and ring position."""
 
     members: tuple[tuple[NodeId, Member], ...]
 
 
-class SeedsDiscovered(msgspec.Struct, frozen=True):
-    """A list of *seeds* from service discovery: the nodes from which a starting node learns the ring."""
-
-    seeds: tuple[NodeId, ...]
-
-
 class RangesStreamed(msgspec.Struct, frozen=True):
-    """Reports that the node `author` has copied all the data that it takes over from the removed `node`.
+    """Reports that `new_owner` has copied all the data that it takes over from the removed `node`.
 
     `epoch` distinguishes repeated removals of `node`: it increases each time that node rejoins.
     """
 
-    author: NodeId
+    new_owner: NodeId
     node: NodeId
     epoch: int
 
@@ -124,12 +118,6 @@ class Trace(msgspec.Struct, frozen=True):
     fields: dict[str, Any]
 
 
-class SeedsUnreachable(msgspec.Struct, frozen=True):
-    """Stops the process of a starting node that could not learn the ring from any of its seeds."""
-
-    seeds: tuple[NodeId, ...]
-
-
 class Publish(msgspec.Struct, frozen=True):
     """Publishes a ring entry under `key` in this node's gossip state."""
 
@@ -138,3 +126,18 @@ class Publish(msgspec.Struct, frozen=True):
 
 
 StoreEffect = Send | Persist | SendReply | Trace | Publish
+
+
+# ---- startup: `RingStoreNode` uses these two while it learns the ring, before the state machine exists ------------
+
+
+class SeedsDiscovered(msgspec.Struct, frozen=True):
+    """An input with *seeds* from service discovery: the nodes from which a starting node learns the ring."""
+
+    seeds: tuple[NodeId, ...]
+
+
+class SeedsUnreachable(msgspec.Struct, frozen=True):
+    """An effect that reports that no seed supplied the ring. The runtime must then stop the process."""
+
+    seeds: tuple[NodeId, ...]

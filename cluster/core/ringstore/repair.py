@@ -84,7 +84,7 @@ class AntiEntropy:
     def on_request(self, sender: NodeId, request: LeafHashes) -> None:
         """Compare a peer's leaf hashes with the local ones, and respond with the rows in the leaves that differ."""
         state = self._state
-        number = state.placement.range_with_span(request.after, request.end)
+        number = state.placement.range_with_span(request.start_token, request.end_token)
         if number is None or len(request.hashes) != LEAVES_PER_RANGE:
             return  # the peer has a different view of the ring; a later round will repair this range
         local = state.rows.leaf_hashes(number)

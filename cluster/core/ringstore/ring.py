@@ -32,7 +32,7 @@ class MemberStatus(IntEnum):
 
 
 class Member(msgspec.Struct, frozen=True, array_like=True):
-    """A node's ring entry. `standing` is its status. A removed node rejoins with the next `epoch`."""
+    """One node's status, location and tokens. A removed node rejoins with the next `epoch`."""
 
     epoch: int
     standing: MemberStatus
@@ -40,29 +40,34 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     rack: str = "r1"
     tokens: tuple[int, ...] = ()
 
+    def with_status(self, status: MemberStatus) -> Member:
+        return Member(self.epoch, status, self.dc, self.rack, self.tokens)
+
 
 Ring = Mapping[NodeId, Member]
 
 
-def newer_member(current: Member | None, update: Member) -> Member:
+def newer_entry(current: Member | None, update: Member) -> Member:
     """Return the newer of two entries for a node. If the newer has no tokens, keep the known location and tokens."""
     if current is None:
         return update
     if (update.epoch, update.standing) <= (current.epoch, current.standing):
         return current
-    return update if update.tokens else msgspec.structs.replace(current, epoch=update.epoch, standing=update.standing)
+    return (
+        update if update.tokens else msgspec.structs.replace(current, epoch=update.epoch).with_status(update.standing)
+    )
 
 
 def merge_ring(ring: Ring, updates: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
     """Return a copy of `ring` with the entries in `updates` merged in."""
     merged = dict(ring)
-    for node, member in updates:
-        merged[node] = newer_member(merged.get(node), member)
+    for node, entry in updates:
+        merged[node] = newer_entry(merged.get(node), entry)
     return merged
 
 
 def even_tokens(nodes: Iterable[NodeId], each: int = 1) -> dict[NodeId, tuple[int, ...]]:
-    """Assign `each` evenly spaced tokens to every node, round-robin, so that the ring follows the order of `nodes`."""
+    """Assign evenly spaced tokens to the nodes, round-robin, so that the ring follows the order of `nodes`."""
     names = tuple(nodes)
     step = 2**64 // max(1, len(names) * each)
     return {node: tuple((number + lap * len(names)) * step for lap in range(each)) for number, node in enumerate(names)}

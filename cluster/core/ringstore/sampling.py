@@ -6,7 +6,7 @@ unnoticed.
 
 from __future__ import annotations
 
-from cluster.core.ringstore.messages import Sample, Sampled
+from cluster.core.ringstore.messages import DigestCheck, DigestCheckResponse
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import MS, Micros, NodeId
 
@@ -15,7 +15,7 @@ KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
 
 
 class InconsistencySampler:
-    """Sends `Sample` requests if `inconsistency_metric` is on, and always responds to those of other nodes."""
+    """Sends `DigestCheck` requests if `inconsistency_metric` is on, and always responds to those of other nodes."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
@@ -45,16 +45,16 @@ class InconsistencySampler:
                 request_id = state.next_id()
                 node = remote[state.rng.randrange(len(remote))]
                 self._pending_samples[request_id] = key, node
-                state.send(node, Sample(request_id, key, state.rows.digest(key)))
+                state.send(node, DigestCheck(request_id, key, state.rows.digest(key)))
                 state.call_later(SAMPLE_INTERVAL_US, self._forget_sample, request_id)
 
-    def on_request(self, sender: NodeId, sample: Sample) -> None:
-        """Reply whether the hash of the local row equals `sample.digest`."""
-        self._state.send(sender, Sampled(sample.id, self._state.rows.digest(sample.key) == sample.digest))
+    def on_request(self, sender: NodeId, check: DigestCheck) -> None:
+        """Reply whether the digest of the local row equals `check.digest`."""
+        self._state.send(sender, DigestCheckResponse(check.id, self._state.rows.digest(check.key) == check.digest))
 
-    def on_response(self, sampled: Sampled) -> None:
-        key, node = self._pending_samples.pop(sampled.id, ("", ""))
-        if node and not sampled.is_match:
+    def on_response(self, response: DigestCheckResponse) -> None:
+        key, node = self._pending_samples.pop(response.id, ("", ""))
+        if node and not response.is_match:
             self._state.trace("mismatch", key=key, other=node)
 
     def _forget_sample(self, request_id: int) -> None:

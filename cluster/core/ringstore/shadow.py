@@ -86,7 +86,7 @@ class ShadowRound:
         effects: list[Send | Trace | SeedsUnreachable] = []
         if self._is_finished:
             return effects
-        if isinstance(message, ShadowResponse) and message.live:
+        if isinstance(message, ShadowResponse) and message.is_serving:
             self.peer_ring = message.ring
             return self._start_serving(f"{sender} serves")
         if isinstance(message, ShadowRequest):

@@ -75,7 +75,9 @@ class RangeStreamer:
     def on_request(self, sender: NodeId, request: StreamRequest) -> None:
         """Send the requested page of local rows."""
         state = self._state
-        keys = sorted(key for key in state.rows.keys_in_range(request.after, request.end) if key > request.after_key)
+        keys = sorted(
+            key for key in state.rows.keys_in_range(request.start_token, request.end_token) if key > request.after_key
+        )
         page = {key: dict(state.rows.get(key)) for key in keys[:ROWS_PER_PAGE]}
         state.send(sender, StreamPage(request.id, page, keys[ROWS_PER_PAGE - 1] if len(keys) > ROWS_PER_PAGE else ""))
 

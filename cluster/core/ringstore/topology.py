@@ -2,7 +2,7 @@
 
 For example, when n3 is removed, other nodes take over its ranges of keys. Each of them first *streams* the ranges that
 it gains: it copies their rows from the current replicas. Nodes follow the change through gossiped *ring entries*. A
-ring entry (`Member`) holds one node's status and its *epoch*, a number that increases with each rejoin. A *coordinator*
+ring entry holds one node's status and its *epoch*, a number that increases with each rejoin. A *coordinator*
 is a node that accepts client requests and forwards them to the replicas.
 
 A removal:
@@ -14,7 +14,7 @@ A rejoin:
 1. The removed node stops serving when it learns of its removal, for example because a peer rejects its request.
 2. Once its status is LEFT, the node wipes its data.
 3. The node becomes JOINING in a new epoch, and streams its ranges.
-4. The node becomes FILLED. It serves reads, but the previous replicas of its ranges still receive writes.
+4. The node becomes STREAMED. It serves reads, but the previous replicas of its ranges still receive writes.
 5. After `PROPAGATION_DELAY_US`, the node becomes NORMAL, and the previous replicas stop receiving those writes.
 
 Invariants:
@@ -65,28 +65,28 @@ class Topology:
     @property
     def is_serving(self) -> bool:
         """Whether this node coordinates requests. False after its removal and while it is joining."""
-        return self._own_member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
+        return self._own_entry.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
 
     @property
-    def _own_member(self) -> Member:
+    def _own_entry(self) -> Member:
         return self._state.placement.ring[self._state.node]
 
     def start(self) -> None:
         """Resume the ring changes that were in progress before a restart. Call once, at startup."""
         state = self._state
-        for node, member in state.placement.ring.items():
-            if node != state.node and member.standing in (MemberStatus.REMOVING, MemberStatus.LEFT):
-                state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(member)))
-        if self._own_member.standing is MemberStatus.JOINING:
-            self._announce_joining(self._own_member)
-        elif self._own_member.standing is MemberStatus.FILLED:
-            self._announce_filled(self._own_member)
+        for node, entry in state.placement.ring.items():
+            if node != state.node and entry.standing in (MemberStatus.REMOVING, MemberStatus.LEFT):
+                state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(entry)))
+        if self._own_entry.standing is MemberStatus.JOINING:
+            self._announce_joining(self._own_entry)
+        elif self._own_entry.standing is MemberStatus.FILLED:
+            self._announce_streamed(self._own_entry)
         self.on_ring_changed()
 
     # ---- removal ------------------------------------------------------------------------------------------------
 
     def on_suspected(self, suspected: set[NodeId]) -> None:
-        """Handle new suspicions. A removal that was waiting only for the suspected nodes may now be complete.
+        """Finish any removal that is waiting only for nodes that are now suspected and have no ranges to stream.
 
         With the injected bug `removal_on_suspicion`, also schedule the removal of the suspected nodes.
         """
@@ -109,11 +109,11 @@ class Topology:
             return
         # Postpone the decision if the timer fired late because this node was paused, or during another ring change.
         if state.now > due_us + REMOVAL_DELAY_US or any(
-            member.standing in _CHANGING_STATUSES for member in ring.values()
+            entry.standing in _CHANGING_STATUSES for entry in ring.values()
         ):
             self._schedule_removal_decision(suspected)
             return
-        members = [node for node, member in ring.items() if member.standing is not MemberStatus.LEFT]
+        members = [node for node, entry in ring.items() if entry.standing is not MemberStatus.LEFT]
         live = [node for node in members if state.alive(node) and ring[node].standing is MemberStatus.NORMAL]
         majority = 2 * len(live) > len(members) or state.policy.removal_without_majority
         if majority and live[:1] == [state.node]:
@@ -123,7 +123,7 @@ class Topology:
     def remove(self, node: NodeId) -> None:
         """Persist the decision to remove `node`, then announce it."""
         state = self._state
-        entry = msgspec.structs.replace(state.placement.ring[node], standing=MemberStatus.REMOVING)
+        entry = state.placement.ring[node].with_status(MemberStatus.REMOVING)
         state.trace("removing", of=node, epoch=entry.epoch)
         state.persist(lambda: self._publish_removal(node, entry), removed=((node, entry.epoch),), ring=((node, entry),))
 
@@ -134,16 +134,16 @@ class Topology:
 
     def on_ring_changed(self) -> None:
         """React to a ring change: stream the ranges gained from a removal, or rejoin if this node's status is LEFT."""
-        for node, member in self._state.placement.ring.items():
-            if node == self._state.node and member.standing is MemberStatus.LEFT:
-                self._rejoin(member)
+        for node, entry in self._state.placement.ring.items():
+            if node == self._state.node and entry.standing is MemberStatus.LEFT:
+                self._rejoin(entry)
             elif (
-                member.standing is MemberStatus.REMOVING
+                entry.standing is MemberStatus.REMOVING
                 and node != self._state.node
-                and (node, member.epoch) not in self._removals_seen
+                and (node, entry.epoch) not in self._removals_seen
             ):
-                self._removals_seen.add((node, member.epoch))
-                self._state.call_later(PROPAGATION_DELAY_US, self._fetch_gained_ranges, node, member.epoch)
+                self._removals_seen.add((node, entry.epoch))
+                self._state.call_later(PROPAGATION_DELAY_US, self._fetch_gained_ranges, node, entry.epoch)
 
     def _fetch_gained_ranges(self, node: NodeId, epoch: int) -> None:
         """Stream the ranges that this node gains from the removal of `node`, then announce completion."""
@@ -162,9 +162,9 @@ class Topology:
         if not gained:
             fetched(-1)
 
-    def record_ranges_streamed(self, author: NodeId, node: NodeId, epoch: int) -> None:
-        """Record that `author` has finished streaming for the removal of `node`, and end the removal if complete."""
-        self._streamed_by.setdefault((node, epoch), set()).add(author)
+    def record_ranges_streamed(self, new_owner: NodeId, node: NodeId, epoch: int) -> None:
+        """Record that `new_owner` has streamed its ranges from the removed `node`, and end the removal if complete."""
+        self._streamed_by.setdefault((node, epoch), set()).add(new_owner)
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
@@ -172,16 +172,14 @@ class Topology:
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
-        active = [
-            peer for peer, member in ring.items() if member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)
-        ]
+        active = [peer for peer, entry in ring.items() if entry.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)]
         live = [peer for peer in active if state.alive(peer)]
         # Wait for every live node, and for every node that gains ranges even if it is suspected or down.
         pending = [peer for number in state.placement.ranges for peer in state.placement.replicas(number).pending]
         gaining = [peer for peer in pending if peer in active]
         in_progress = ring[node].standing is MemberStatus.REMOVING and ring[node].epoch == epoch
         if in_progress and live[:1] == [state.node] and streamed.issuperset((*live, *gaining)):
-            left = msgspec.structs.replace(ring[node], standing=MemberStatus.LEFT)
+            left = ring[node].with_status(MemberStatus.LEFT)
             state.trace("left", of=node, epoch=epoch)
             self._publish_removal(node, left)
 
@@ -189,22 +187,22 @@ class Topology:
 
     def rejection_for(self, sender: NodeId, request_id: int) -> Rejected | None:
         """Return the rejection for request `request_id` if `sender` was removed, otherwise None."""
-        member = self._state.placement.ring.get(sender)
-        if member is None or member.standing not in (MemberStatus.REMOVING, MemberStatus.LEFT):
+        entry = self._state.placement.ring.get(sender)
+        if entry is None or entry.standing not in (MemberStatus.REMOVING, MemberStatus.LEFT):
             return None
-        return Rejected(request_id, member)
+        return Rejected(request_id, entry)
 
-    def on_rejected(self, member: Member) -> None:
-        """Learn of this node's own removal from `member`, the ring entry that a peer sent with a rejection."""
-        if member.epoch == self._own_member.epoch and member.standing > self._own_member.standing:
-            self._state.update_ring(((self._state.node, member),))
-            self._state.trace("removed", epoch=member.epoch)
+    def on_rejected(self, entry: Member) -> None:
+        """Learn of this node's own removal from the ring entry that a peer sent with a rejection."""
+        if entry.epoch == self._own_entry.epoch and entry.standing > self._own_entry.standing:
+            self._state.update_ring(((self._state.node, entry),))
+            self._state.trace("removed", epoch=entry.epoch)
             self.on_ring_changed()
 
-    def _rejoin(self, left: Member) -> None:
+    def _rejoin(self, entry: Member) -> None:
         """Wipe the data and rejoin in the next epoch. The wipe is persisted first, so a crash cannot keep old rows."""
         state = self._state
-        joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
+        joining = msgspec.structs.replace(entry, epoch=entry.epoch + 1).with_status(MemberStatus.JOINING)
         state.trace("wiped", rows=len(state.rows))
         # Rows that are older than the tombstone lifetime could resurrect deleted data.
         self._on_wipe()
@@ -212,16 +210,16 @@ class Topology:
         state.update_ring(((state.node, joining),))
         state.persist(lambda: self._announce_joining(joining))
 
-    def _announce_joining(self, joining: Member) -> None:
+    def _announce_joining(self, entry: Member) -> None:
         state = self._state
-        state.effects.append(Publish(RING_KEY, joining))
-        state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
+        state.effects.append(Publish(RING_KEY, entry))
+        state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, entry)
 
-    def _stream_pending_ranges(self, joining: Member) -> None:
-        """Stream the ranges that this node gains by joining, then become FILLED."""
+    def _stream_pending_ranges(self, entry: Member) -> None:
+        """Stream the ranges that this node gains by joining, then become STREAMED."""
         state = self._state
         ring = state.placement.ring
-        if self._own_member != joining:
+        if self._own_entry != entry:
             return
         waiting = {
             number for number in state.placement.ranges if state.node in state.placement.replicas(number).pending
@@ -231,31 +229,31 @@ class Topology:
             waiting.discard(number)
             # If the ring has changed meanwhile, this node may have gained more ranges, so stream again.
             if not waiting and state.placement.ring != ring:
-                state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
+                state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, entry)
             elif not waiting:
-                filled = msgspec.structs.replace(joining, standing=MemberStatus.FILLED)
-                state.update_ring(((state.node, filled),))
-                state.persist(lambda: self._announce_filled(filled))
+                streamed = entry.with_status(MemberStatus.FILLED)
+                state.update_ring(((state.node, streamed),))
+                state.persist(lambda: self._announce_streamed(streamed))
 
         for number in sorted(waiting):
             self._streams.fetch(number, lambda number=number: fetched(number))  # type: ignore[misc]
 
-    def _announce_filled(self, filled: Member) -> None:
+    def _announce_streamed(self, entry: Member) -> None:
         """Announce that this node has streamed its ranges and serves reads."""
         state = self._state
-        state.effects.append(Publish(RING_KEY, filled))
-        state.trace("joined", epoch=filled.epoch, rows=len(state.rows))
-        state.call_later(PROPAGATION_DELAY_US, self._become_normal, filled)
+        state.effects.append(Publish(RING_KEY, entry))
+        state.trace("joined", epoch=entry.epoch, rows=len(state.rows))
+        state.call_later(PROPAGATION_DELAY_US, self._become_normal, entry)
 
-    def _become_normal(self, filled: Member) -> None:
+    def _become_normal(self, entry: Member) -> None:
         """Complete the join. All coordinators read from this node, so the previous replicas need no more writes."""
         state = self._state
-        if self._own_member == filled:
-            normal = msgspec.structs.replace(filled, standing=MemberStatus.NORMAL)
+        if self._own_entry == entry:
+            normal = entry.with_status(MemberStatus.NORMAL)
             state.update_ring(((state.node, normal),))
             state.persist(lambda: state.effects.append(Publish(RING_KEY, normal)))
 
 
-def _without_tokens(member: Member) -> Member:
-    """Strip a ring entry to its epoch and status. Only its own node announces the location and ring positions."""
-    return Member(member.epoch, member.standing)
+def _without_tokens(entry: Member) -> Member:
+    """Drop the tokens and the location, which only the node that the entry describes may publish."""
+    return Member(entry.epoch, entry.standing)

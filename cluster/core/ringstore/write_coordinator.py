@@ -28,14 +28,14 @@ class PendingWrite(msgspec.Struct):
     """A write in flight.
 
     Attributes:
-        token: The number that routes the reply to the client.
+        client_request_id: The number that routes the reply to the client.
         required: The acknowledgements that the consistency level requires.
         awaited_replicas: The replicas that have not responded yet.
         acked_by: The replicas that have acknowledged the write, in order.
         has_replied: Whether the client has been sent a reply.
     """
 
-    token: int
+    client_request_id: int
     key: str
     cells: dict[str, Cell]
     stamp: int
@@ -53,25 +53,26 @@ class WriteCoordinator:
         self._hints = hints
         self._pending_writes: dict[int, PendingWrite] = {}
 
-    def begin(self, token: int, write: Write) -> None:
+    def begin(self, client_request_id: int, write: Write) -> None:
         """Start a client write: send it to the live replicas and store hints for the others, or fail immediately."""
         state = self._state
         replicas = state.placement.of(write.key)
         live = Replicas(replicas.natural, tuple(node for node in replicas.pending if state.alive(node)))
         required = required_responses(write.level, live, state.own_dc, state.placement.dc_of, pending=True)
         if len(self._pending_writes) >= IN_FLIGHT_MAX:
-            state.reply(token, Reply("fail", "overloaded"))
+            state.reply(client_request_id, Reply("fail", "overloaded"))
             return
         targets = [node for node in (*live.natural, *live.pending) if state.alive(node)]
         if not required.is_met_by(map(state.placement.dc_of, targets)):
             state.reply(
-                token, Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive")
+                client_request_id,
+                Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive"),
             )
             return
         stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.timestamps.next(state.wall_us)
         cells = {column: Cell(stamp, value, write.over.get(column, 0)) for column, value in write.values.items()}
         request_id = state.next_id()
-        self._pending_writes[request_id] = PendingWrite(token, write.key, cells, stamp, required, targets)
+        self._pending_writes[request_id] = PendingWrite(client_request_id, write.key, cells, stamp, required, targets)
         for node in targets:
             state.send(node, Mutate(request_id, write.key, cells))
         for node in replicas.natural:
@@ -123,5 +124,5 @@ class WriteCoordinator:
 
     def _reply_to_client(self, pending_write: PendingWrite, reply: Reply) -> None:
         pending_write.has_replied = True
-        self._state.reply(pending_write.token, reply)
+        self._state.reply(pending_write.client_request_id, reply)
         self._state.trace("write", key=pending_write.key, outcome=reply.outcome, acks=list(reply.nodes))

@@ -45,7 +45,7 @@ def _filled(*texts: str) -> Bench:
     bench.inbox.add_peer_messages("n2", [BEAT])
     bench.inbox.add_peer_messages("n3", [ASKS, BEAT])
     bench.inbox.mark_durable(7)
-    bench.inbox.add_command("rumour", "hello")
+    bench.inbox.add_operator_command("rumour", "hello")
     return bench
 
 

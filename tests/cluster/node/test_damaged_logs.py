@@ -106,12 +106,12 @@ def test_empty_new_segment_may_be_the_last(data: Path, monkeypatch: pytest.Monke
             data / "n1", log._directory_fd, wal.SegmentHeader(header.number + 1, replay.sequence + 1, header.salt), 0
         )
         if marked:
-            segment_files.mark_followed(last, header)
+            segment_files.mark_has_next_segment(last, header)
         log.close()
         log = SegmentedLog(data / "n1")
         log.close()
         assert log.recovered.last[0] == COUNT
-        assert wal.decode_header(last.read_bytes(), "").followed
+        assert wal.decode_header(last.read_bytes(), "").has_next_segment
 
 
 @pytest.mark.parametrize("nodes", [NODES[:1], NODES[1:], NODES], ids=len)
@@ -134,7 +134,7 @@ def test_entries_lost_to_truncation_are_reported_after_salvage(data: Path, nodes
     assert lost == {False, len(nodes) > 1}  # the end of a segment is empty
 
 
-# ---- segments of earlier releases, without a length or a `followed` flag ---------------------------------------------
+# ---- segments of earlier releases, without a length or a `has_next_segment` flag -------------------------------------
 
 
 def test_truncated_log_of_an_earlier_release_is_rejected(tmp_path: Path) -> None:
@@ -154,7 +154,7 @@ def test_older_log_is_marked_when_opened(data: Path, monkeypatch: pytest.MonkeyP
         header = wal.decode_header(path.read_bytes(), "")
         segment_files.overwrite(path, wal.SegmentHeader(header.number, header.first_sequence, header.salt).encode(), 0)
     SegmentedLog(data / "n1").close()
-    assert [wal.decode_header(path.read_bytes(), "").followed for path in paths] == [True, True, False]
+    assert [wal.decode_header(path.read_bytes(), "").has_next_segment for path in paths] == [True, True, False]
     paths[-1].unlink()
     assert "missing" in refusal(data / "n1").reason
 

@@ -115,11 +115,11 @@ class Bench:
         self.now = START
         self.errors: list[BaseException] = []
         if monkeypatch is not None:
-            monkeypatch.setattr(driver_module, "true_us", lambda: self.now)
+            monkeypatch.setattr(driver_module, "machine_now_us", lambda: self.now)
         self.driver = Driver(
             self.replica,  # type: ignore[arg-type]
             epoch=1,
-            freeze_gap_us=100 * MS,
+            pause_gap_us=100 * MS,
             lab_clock=self.lab_clock,
             shim=FaultShim("n1", random.Random(1)),
             warnings=WarningLog(lambda text: None, lambda: 0),
@@ -215,7 +215,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
         SendGossip("n2", Syn(())),
         SendReply(99, Reply("ok")),
     ]
-    bench.driver.state = lambda: "of a leader"  # type: ignore[method-assign,assignment,return-value]
+    bench.driver.build_state_report = lambda: "of a leader"  # type: ignore[method-assign,assignment,return-value]
     bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=1)
     assert bench.around.done == [
@@ -230,7 +230,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
 
 
 async def test_replica_uses_skewed_time_and_telemetry_true_time(bench: Bench) -> None:
-    bench.driver.apply(FaultPlan(1, (), (NodeFault("n1", skew_us=500 * MS, disk="slow", disk_delay_us=7),)))
+    bench.driver.apply_fault_plan(FaultPlan(1, (), (NodeFault("n1", skew_us=500 * MS, disk="slow", disk_delay_us=7),)))
     assert bench.did(FaultPlanApplied) == [FaultPlanApplied("n1", START, 1)]
     assert ("disk", "slow", 7) in bench.around.done
     bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
@@ -255,7 +255,7 @@ async def test_timer_triggers_the_tick() -> None:
     """On the real clock, the deadline is met although no input arrives."""
     bench = Bench(None)
     bench.replica.news.clear()
-    bench.replica.due = driver_module.true_us() + 30 * MS
+    bench.replica.due = driver_module.machine_now_us() + 30 * MS
     due = bench.replica.due
     bench.driver.wake()
     async with asyncio.timeout(10):
@@ -277,10 +277,10 @@ async def test_caller_waiting_for_a_command_gets_a_response(
     bench: Bench, refusal: UsageError | None, answer: tuple[int, str, bool]
 ) -> None:
     bench.replica.refusal = refusal
-    bench.driver.inbox.add_command("add", "n4", 5)
+    bench.driver.inbox.add_operator_command("add", "n4", 5)
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]
     assert bench.replica.inputs == ([] if refusal else [Order("add", "n4")])
-    bench.driver.inbox.add_command("rumour", "x")  # no caller is waiting
+    bench.driver.inbox.add_operator_command("rumour", "x")  # no caller is waiting
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]

@@ -77,11 +77,11 @@ async def disk(tmp_path: Path) -> AsyncIterator[Disk]:
 
 async def test_writes_complete_in_order_and_are_durable(disk: Disk) -> None:
     disk.write(*range(1, 101))
-    assert disk.storage.oldest_write_age_us(true_us()) >= 0
+    assert disk.storage.oldest_request_age_us(true_us()) >= 0
     await disk.until(lambda: disk.durable[-1:] == [100])
     assert disk.durable == sorted(disk.durable)
-    assert disk.storage.oldest_write_age_us(true_us()) == 0
-    assert disk.storage.fsync_us() > 0
+    assert disk.storage.oldest_request_age_us(true_us()) == 0
+    assert disk.storage.median_write_us() > 0
     disk.close()
     assert disk.recover() == 100
 
@@ -158,7 +158,7 @@ async def test_hung_disk_completes_nothing_until_healed(disk: Disk) -> None:
     await other.until(lambda: other.durable == [1])
     other.storage.close()
     assert disk.durable == []
-    assert disk.storage.oldest_write_age_us(true_us()) >= 30 * MS
+    assert disk.storage.oldest_request_age_us(true_us()) >= 30 * MS
     disk.storage.set_fault("ok", 0)
     await disk.until(lambda: disk.durable[-1:] == [2])
 
@@ -203,7 +203,7 @@ async def test_io_error_is_fatal(disk: Disk) -> None:
 
 
 async def test_write_queue_is_bounded(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(storage_module, "PENDING_WRITES_MAX", 3)
+    monkeypatch.setattr(storage_module, "PENDING_REQUESTS_MAX", 3)
     disk.storage.set_fault("hang", 0)
     disk.write(1, 2, 3)
     assert disk.failures == []

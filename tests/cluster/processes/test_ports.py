@@ -10,7 +10,9 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.processes import ports
-from cluster.runtime import platform
+from cluster.runtime.platform import sockets
+from cluster.runtime.platform.sockets import ephemeral_ports
+from cluster.runtime.platform.system import IS_LINUX
 
 
 def test_allocations_do_not_overlap() -> None:
@@ -18,7 +20,7 @@ def test_allocations_do_not_overlap() -> None:
     other = ports.allocate(5)
     assert len(set(one.ports)) == len(set(other.ports)) == 5
     assert not set(one.ports) & set(other.ports)
-    assert not set(platform.ephemeral_ports()) & {*one.ports, *other.ports}
+    assert not set(ephemeral_ports()) & {*one.ports, *other.ports}
     one.close()
     one.close()  # closing is idempotent
     other.close()
@@ -85,14 +87,14 @@ def test_requested_ports_out_of_range_are_rejected(first: int) -> None:
         ports.allocate(3, first)
 
 
-DEFAULT_RANGE = (32_768, 60_999) if platform.IS_LINUX else (49_152, 65_535)
+DEFAULT_RANGE = (32_768, 60_999) if IS_LINUX else (49_152, 65_535)
 
 
 @pytest.fixture
 def ephemeral(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Replace the file that holds the system's ephemeral port range."""
     file = tmp_path / "range"
-    monkeypatch.setattr(platform, "_EPHEMERAL_PORTS_FILE", file)
+    monkeypatch.setattr(sockets, "_EPHEMERAL_PORTS_FILE", file)
     return file
 
 
@@ -108,7 +110,7 @@ def ephemeral(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_the_systems_own_ports(ephemeral: Path, content: str | None, known: tuple[int, int]) -> None:
     if content is not None:
         ephemeral.write_text(content)
-    assert platform.ephemeral_ports() == range(known[0], known[1] + 1)
+    assert ephemeral_ports() == range(known[0], known[1] + 1)
 
 
 def test_ports_above_the_ephemeral_range_are_used(ephemeral: Path) -> None:

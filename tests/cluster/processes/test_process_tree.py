@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from cluster.runtime import process_tree
-from cluster.runtime.platform import read_process
+from cluster.runtime.platform.processes import read_process
 from tests.e2e.test_own import system  # noqa: F401 - fixture
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
 

@@ -14,14 +14,25 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.runtime import platform
+from cluster.runtime.platform.clipboard import clipboard_command
+from cluster.runtime.platform.files import sync_data, sync_to_device, try_add_reader
+from cluster.runtime.platform.named_sockets import (
+    _make_private_directory,
+    list_named_sockets,
+    named_socket,
+    named_socket_address,
+    peer_is_same_user,
+)
+from cluster.runtime.platform.processes import controlling_terminal, is_running
+from cluster.runtime.platform.sockets import allow_datagram_size, set_connection_option
+from cluster.runtime.platform.system import IS_LINUX, IS_MACOS, cpu_model
 
 ROOT = Path(__file__).resolve().parents[3]
 DEADLINE_S = 60
 
 OWNS_A_NAME = """
 import sys
-from cluster.runtime.platform import named_socket
+from cluster.runtime.platform.named_sockets import named_socket
 with named_socket(sys.argv[1]):
     print("bound", flush=True)
     sys.stdin.read()
@@ -29,7 +40,7 @@ with named_socket(sys.argv[1]):
 # The child replaces itself with another program, as a benchmarked server does. Both hold standard output open.
 PARENT_OF_A_BOUND_CHILD = """
 import os, sys
-from cluster.runtime.platform import die_with_parent
+from cluster.runtime.platform.processes import die_with_parent
 parent = os.getpid()
 if os.fork() == 0:
     die_with_parent(parent)
@@ -37,9 +48,7 @@ if os.fork() == 0:
     os.execvp("sleep", ["sleep", "600"])
 sys.stdin.read()
 """
-without_abstract_sockets = pytest.mark.skipif(
-    platform.IS_LINUX, reason="Linux uses no socket files; tests/macos runs this"
-)
+without_abstract_sockets = pytest.mark.skipif(IS_LINUX, reason="Linux uses no socket files; tests/macos runs this")
 
 
 def start_python(code, *arguments):
@@ -54,12 +63,13 @@ def name():
 
 
 def files_of(name):
-    return [] if platform.IS_LINUX else list(Path(platform.named_socket_address(name)).parent.glob(f"{name}*"))
+    return [] if IS_LINUX else list(Path(named_socket_address(name)).parent.glob(f"{name}*"))
 
 
 def test_import_loads_no_heavy_or_posix_only_module():
     code = (
-        "import sys, cluster.runtime.platform; "
+        "import sys; from cluster.runtime.platform import "
+        "clipboard, files, marks, named_sockets, processes, socket_owners, sockets, system; "
         "print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"
     )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
@@ -70,7 +80,7 @@ def test_import_loads_no_heavy_or_posix_only_module():
 def test_child_is_killed_when_its_parent_is_killed():
     with start_python(PARENT_OF_A_BOUND_CHILD) as parent:
         child = psutil.Process(int(parent.stdout.readline()))
-        assert platform.is_running(child.pid)
+        assert is_running(child.pid)
         parent.kill()
         try:
             parent.communicate(timeout=DEADLINE_S)  # EOF: the child has exited too
@@ -82,54 +92,54 @@ def test_child_is_killed_when_its_parent_is_killed():
 @pytest.mark.processes
 def test_exited_process_is_not_running_even_before_it_is_reaped():
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
-        assert platform.is_running(process.pid)
+        assert is_running(process.pid)
         process.stdin.close()
         while psutil.Process(process.pid).status() != psutil.STATUS_ZOMBIE:
             os.sched_yield()
-        assert not platform.is_running(process.pid)
-    assert not platform.is_running(process.pid)
-    assert not platform.is_running(10**30)
-    assert platform.controlling_terminal(process.pid) == ""
+        assert not is_running(process.pid)
+    assert not is_running(process.pid)
+    assert not is_running(10**30)
+    assert controlling_terminal(process.pid) == ""
 
 
 def test_named_socket_is_listed_and_reachable_while_it_is_open(name):
-    with platform.named_socket(name) as server, socket.socket(socket.AF_UNIX) as client:
+    with named_socket(name) as server, socket.socket(socket.AF_UNIX) as client:
         server.listen()
-        assert name in platform.list_named_sockets()
-        client.connect(platform.named_socket_address(name))
+        assert name in list_named_sockets()
+        client.connect(named_socket_address(name))
         with server.accept()[0] as connection:
-            assert platform.peer_is_same_user(connection)
+            assert peer_is_same_user(connection)
     assert files_of(name) == []
-    assert name not in platform.list_named_sockets()
+    assert name not in list_named_sockets()
 
 
 def test_name_in_use_is_rejected_and_stays_listed(name):
-    with platform.named_socket(name):
-        with pytest.raises(OSError) as raised, platform.named_socket(name):
+    with named_socket(name):
+        with pytest.raises(OSError) as raised, named_socket(name):
             pass
         assert raised.value.errno == errno.EADDRINUSE
-        assert name in platform.list_named_sockets()
+        assert name in list_named_sockets()
 
 
 @pytest.mark.processes
 def test_name_of_a_killed_owner_is_not_listed_and_its_files_are_removed(name):
     with start_python(OWNS_A_NAME, name) as owner:
         assert owner.stdout.readline() == b"bound\n"
-        assert name in platform.list_named_sockets()
+        assert name in list_named_sockets()
         owner.kill()
-    assert name not in platform.list_named_sockets()
+    assert name not in list_named_sockets()
     assert files_of(name) == []
 
 
 @without_abstract_sockets
 def test_socket_directory_is_private(name):
-    assert Path(platform.named_socket_address(name)).parent.stat().st_mode & 0o777 == 0o700
+    assert Path(named_socket_address(name)).parent.stat().st_mode & 0o777 == 0o700
 
 
 @pytest.mark.parametrize("flaw", ["readable by others", "symbolic link", "another owner"])
 def test_unsafe_socket_directory_is_rejected(flaw, tmp_path, monkeypatch):
     directory = tmp_path / "sockets"
-    platform._make_private_directory(directory)
+    _make_private_directory(directory)
     if flaw == "readable by others":
         directory.chmod(0o755)
     elif flaw == "symbolic link":
@@ -137,18 +147,18 @@ def test_unsafe_socket_directory_is_rejected(flaw, tmp_path, monkeypatch):
     else:
         monkeypatch.setattr(os, "getuid", lambda: directory.stat().st_uid + 1)
     with pytest.raises(PermissionError):
-        platform._make_private_directory(directory)
+        _make_private_directory(directory)
 
 
 def test_invalid_socket_option_is_still_an_error():
     with socket.socket() as endpoint, pytest.raises(OSError):
-        platform.set_connection_option(endpoint, socket.SOL_SOCKET, 0x7FFF, 1)
+        set_connection_option(endpoint, socket.SOL_SOCKET, 0x7FFF, 1)
 
 
 def test_datagram_buffers_are_never_reduced():
     with socket.socket(type=socket.SOCK_DGRAM) as endpoint:
         before = endpoint.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
-        platform.allow_datagram_size(endpoint, 16)
+        allow_datagram_size(endpoint, 16)
         assert endpoint.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) == before
 
 
@@ -156,12 +166,12 @@ async def test_regular_file_must_be_polled_and_a_socket_need_not_be():
     loop = asyncio.get_running_loop()
     ours, theirs = socket.socketpair()
     with Path(__file__).open("rb") as file, ours, theirs:  # noqa: ASYNC230 - the file is not read
-        assert not platform.try_add_reader(loop, file.fileno(), list)
-        assert platform.try_add_reader(loop, ours.fileno(), list)
+        assert not try_add_reader(loop, file.fileno(), list)
+        assert try_add_reader(loop, ours.fileno(), list)
         assert loop.remove_reader(ours)
 
 
-@pytest.mark.parametrize("sync", [platform.sync_data, platform.sync_to_device])
+@pytest.mark.parametrize("sync", [sync_data, sync_to_device])
 def test_sync_succeeds_on_a_file_and_reports_errors(sync, tmp_path):
     with (tmp_path / "data").open("wb") as file:
         fd = file.fileno()
@@ -171,7 +181,7 @@ def test_sync_succeeds_on_a_file_and_reports_errors(sync, tmp_path):
     assert raised.value.errno == errno.EBADF
 
 
-@pytest.mark.skipif(not platform.IS_MACOS, reason="only macOS has F_FULLFSYNC; tests/macos runs this")
+@pytest.mark.skipif(not IS_MACOS, reason="only macOS has F_FULLFSYNC; tests/macos runs this")
 def test_file_system_without_full_sync_gets_fsync(monkeypatch):
     def reject(fd, command):
         raise OSError(errno.ENOTSUP, "not supported")
@@ -179,16 +189,16 @@ def test_file_system_without_full_sync_gets_fsync(monkeypatch):
     synced = []
     monkeypatch.setattr(fcntl, "fcntl", reject)
     monkeypatch.setattr(os, "fsync", synced.append)
-    platform.sync_to_device(7)
+    sync_to_device(7)
     assert synced == [7]
 
 
 def test_pbcopy_is_used_on_macos_but_not_over_ssh(monkeypatch):
     monkeypatch.delenv("SSH_CONNECTION", raising=False)
-    assert platform.clipboard_command() == ("pbcopy" if sys.platform == "darwin" else "")
+    assert clipboard_command() == ("pbcopy" if sys.platform == "darwin" else "")
     monkeypatch.setenv("SSH_CONNECTION", "192.0.2.1 50000 192.0.2.2 22")
-    assert platform.clipboard_command() == ""
+    assert clipboard_command() == ""
 
 
 def test_cpu_model_is_never_empty():
-    assert platform.cpu_model()
+    assert cpu_model()

@@ -15,7 +15,9 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
 from cluster.sim.setup import Setup, check_setup
-from cluster.sweep.seeds import SEEDS_PER_CHUNK, Chunk, build_report, process_pool_engine, run_chunk, sweep
+from cluster.sweep.engines import SEEDS_PER_CHUNK, Chunk, process_pool_engine, run_chunk
+from cluster.sweep.report import build_report
+from cluster.sweep.seeds import sweep
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 from tui.cli.replay import open_playback

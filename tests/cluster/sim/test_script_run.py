@@ -14,7 +14,8 @@ from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
 from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup
-from cluster.sweep.seeds import process_pool_engine, sweep
+from cluster.sweep.engines import process_pool_engine
+from cluster.sweep.seeds import sweep
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 

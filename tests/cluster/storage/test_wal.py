@@ -12,7 +12,7 @@ from cluster.core.errors import CorruptLog
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.storage import wal
+from cluster.storage import wal, wal_replay
 from cluster.storage.wal_writer import WalWriter
 
 SALT = 77
@@ -43,7 +43,7 @@ def segment(history: list[list[Persist]], zeros: int = 64) -> bytes:
 
 
 def read(data: bytes) -> tuple[HardState, list[bytes]]:
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(data, "wal", last=True)
     return replay.hard, [entry.data for entry in replay.entries]
 
@@ -165,12 +165,12 @@ def test_segments_must_be_consecutive() -> None:
     second = (
         wal.SegmentHeader(2, 3, SALT).encode() + writer.encode_origin() + writer.encode_persist(persist(2, 2, b"b"))
     )
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(first, "1", last=False)
     replay.apply_segment(second, "2", last=True)
     assert [entry.data for entry in replay.entries] == [b"a", b"b"]
     third = wal.SegmentHeader(3, 3, SALT).encode()
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(first, "1", last=False)
     with pytest.raises(CorruptLog, match="segment 3 follows segment 1"):
         replay.apply_segment(third, "3", last=True)
@@ -179,7 +179,7 @@ def test_segments_must_be_consecutive() -> None:
 def test_oldest_segment_records_the_preceding_state() -> None:
     data = wal.SegmentHeader(2, 3, SALT).encode() + WalWriter(SALT, 2).encode_persist(persist(2, 2, b"b"))
     with pytest.raises(CorruptLog, match="no origin record"):
-        wal.Replay().apply_segment(data, "2", last=True)
+        wal_replay.Replay().apply_segment(data, "2", last=True)
 
 
 def later_segment(*bodies: Persist, origin: wal.Origin) -> bytes:
@@ -198,7 +198,7 @@ def image(index: int, term: int) -> Snapshot:
 
 def test_log_may_begin_with_a_later_segment() -> None:
     """Earlier segments were removed once a snapshot covered them."""
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index, replay.hard) == (9, 3, 10, HardState(4, "n2"))
 
@@ -208,7 +208,7 @@ def test_log_may_begin_with_a_later_segment() -> None:
     [(8, 3, False), (10, 1, False), (8, 2, True), (10, 2, True), (11, 1, True)],
 )
 def test_log_is_kept_if_it_holds_the_snapshots_last_entry(index: int, term: int, void: bool) -> None:
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert replay.reconcile(image(index, term), "5") is void
     assert (replay.first_index, replay.base_term, replay.last_index) == (
@@ -218,14 +218,14 @@ def test_log_is_kept_if_it_holds_the_snapshots_last_entry(index: int, term: int,
 
 def test_gap_between_snapshot_and_log_is_rejected() -> None:
     for snapshot, reason in ((image(7, 3), "the snapshot ends at 7"), (None, "no snapshot")):
-        replay = wal.Replay()
+        replay = wal_replay.Replay()
         replay.apply_segment(later_segment(origin=ORIGIN), "5", last=True)
         with pytest.raises(CorruptLog, match=reason):
             replay.reconcile(snapshot, "5")
 
 
 def test_truncation_into_compacted_entries_takes_the_term_from_the_snapshot() -> None:
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(later_segment(persist(1, 6, b"f", b"g", term=4, cut=6), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index) == (6, None, 7)
     assert not replay.reconcile(image(6, 4), "5")
@@ -235,7 +235,7 @@ def test_truncation_into_compacted_entries_takes_the_term_from_the_snapshot() ->
 def test_installed_snapshot_discards_the_earlier_log() -> None:
     snapshot = image(20, 3)
     install = Persist(2, HardState(3, None), None, 21, (), snapshot, installed=True, keep_from=21)
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(
         segment([[persist(1, 1, b"a", b"b")], [install], [persist(3, 21, b"u", term=3, hard=False)]]), "1", last=True
     )
@@ -243,7 +243,7 @@ def test_installed_snapshot_discards_the_earlier_log() -> None:
 
 
 def test_origin_that_contradicts_the_earlier_log_is_rejected() -> None:
-    replay = wal.Replay()
+    replay = wal_replay.Replay()
     replay.apply_segment(segment([[persist(1, 1, b"a")]]), "1", last=False)
     writer = WalWriter(SALT, 2, wal.Origin(7, 1, HardState(1, "n1")))
     with pytest.raises(CorruptLog, match=r"does not match the previous segment \(last entry 1"):
@@ -253,7 +253,7 @@ def test_origin_that_contradicts_the_earlier_log_is_rejected() -> None:
 def test_bad_end_of_a_non_final_segment_is_rejected() -> None:
     data = segment([[persist(1, 1, b"a")]], zeros=0)
     with pytest.raises(CorruptLog, match="later segment"):
-        wal.Replay().apply_segment(data[:-1], "1", last=False)
+        wal_replay.Replay().apply_segment(data[:-1], "1", last=False)
 
 
 def test_commit_index_is_persisted() -> None:
@@ -261,7 +261,7 @@ def test_commit_index_is_persisted() -> None:
 
     def committed(history: list[list[Persist]], cut_bytes: int = 0) -> tuple[int, int]:
         data = segment(history, zeros=0)
-        replay = wal.Replay()
+        replay = wal_replay.Replay()
         replay.apply_segment(data[: len(data) - cut_bytes], "wal", last=True)
         return replay.committed
 
@@ -282,7 +282,7 @@ def test_commit_index_is_persisted() -> None:
 
 def test_earlier_releases_read_the_current_format() -> None:
     """Earlier releases skip, but checksum, two header bytes and three record bytes that they wrote as zero."""
-    made = wal.SegmentHeader(3, 9, SALT, 4 * wal.LENGTH_UNIT_BYTES, followed=True)
+    made = wal.SegmentHeader(3, 9, SALT, 4 * wal.LENGTH_UNIT_BYTES, has_next_segment=True)
     head = made.encode()
     assert wal.decode_header(head, "wal") == made
     assert struct.unpack(">8sHxxQQII", head) == (wal.MAGIC, 2, 3, 9, SALT, zlib.crc32(head[:-4]))

@@ -20,7 +20,8 @@ from distributed import Client
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.setup import Setup
 from cluster.sweep.dask_engine import SCHEME, cluster_engine
-from cluster.sweep.seeds import SweepTotals, sweep
+from cluster.sweep.seeds import sweep
+from cluster.sweep.totals import SweepTotals
 from tests.architecture.source import CHECKOUT
 from tests.e2e.cli_process import faultline
 

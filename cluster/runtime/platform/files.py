@@ -1,0 +1,58 @@
+"""Makes file writes durable, and watches file descriptors for input."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from cluster.runtime.platform.system import IS_LINUX, IS_MACOS
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+
+
+# Flags for durable writes that bypass the page cache; 0 where the system has none.
+DIRECT_WRITE_FLAGS: Final[int] = os.O_DIRECT | os.O_DSYNC if IS_LINUX else 0
+
+
+def sync_data(fd: int) -> None:
+    """Flush a file's data to the drive. On macOS it may stay in the drive's cache; see `sync_to_device`."""
+    if IS_LINUX:
+        os.fdatasync(fd)
+    else:
+        os.fsync(fd)
+
+
+def sync_to_device(fd: int) -> None:
+    """Flush a file's data so that it survives a power failure, as far as the file system supports that."""
+    if IS_MACOS:
+        import fcntl
+
+        try:
+            fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined,unused-ignore]
+        except OSError as error:
+            # Network file systems reject the request.
+            if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
+                raise
+        else:
+            return
+    sync_data(fd)
+
+
+def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None]) -> bool:
+    """Register `callback` for input and EOF on `fd`. Return False if that is impossible; the caller must then poll."""
+    # epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and /dev/tty with EINVAL, and
+    # accepts regular files and named pipes but does not report their EOF.
+    mode = os.fstat(fd).st_mode
+    if not IS_LINUX and (stat.S_ISREG(mode) or stat.S_ISFIFO(mode)):
+        return False
+    try:
+        loop.add_reader(fd, callback)
+    except OSError as error:
+        if error.errno not in (errno.EPERM, errno.EINVAL):
+            raise
+        return False
+    return True

@@ -1,0 +1,81 @@
+"""Marks a process with a number that its descendants inherit, which identifies them even after they become daemons.
+
+On Linux, the mark is stored as the soft limit on file locks, which the kernel has not enforced since version 2.4.
+
+macOS does not show another process's limits. There the mark is stored both in an environment variable and in the
+address of an inherited socket, because either copy can be lost. Servers such as Redis overwrite their environment with
+their process title, and many `subprocess` libraries close inherited sockets.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+from contextlib import suppress
+from typing import Final
+
+from cluster.runtime.platform.named_sockets import socket_directory
+from cluster.runtime.platform.processes import ProcessEntry, read_proc_file
+from cluster.runtime.platform.system import IS_LINUX
+
+_RLIMIT_LOCKS: Final = 10
+_MARK_VARIABLE: Final = "FAULTLINE_MARK"
+_MARK_SOCKET_PREFIX: Final = "mark-"
+_INIT_PID: Final = 1
+
+
+def set_process_mark(mark: int) -> None:
+    """Mark this process with a positive 63-bit number, if the system allows it."""
+    with suppress(OSError, ValueError):
+        if IS_LINUX:
+            import resource
+
+            resource.setrlimit(_RLIMIT_LOCKS, (mark, resource.getrlimit(_RLIMIT_LOCKS)[1]))
+            return
+        os.environ[_MARK_VARIABLE] = str(mark)
+        path = socket_directory() / f"{_MARK_SOCKET_PREFIX}{mark}"
+        with socket.socket(socket.AF_UNIX) as endpoint:
+            endpoint.bind(str(path))
+            path.unlink()  # the socket keeps its address
+            os.set_inheritable(endpoint.detach(), True)
+
+
+def mark_environment() -> dict[str, str]:
+    """Return the variables that a marked process must keep when it executes a program with a new environment."""
+    return {_MARK_VARIABLE: os.environ[_MARK_VARIABLE]} if _MARK_VARIABLE in os.environ else {}
+
+
+def read_process_mark(process: ProcessEntry) -> int:
+    """Return a process's mark. An unmarked process yields 0 or, on Linux, its real limit on file locks.
+
+    On macOS, reading a mark is slow, so it is done only for orphans (children of PID 1). Other processes yield 0.
+    """
+    if IS_LINUX:
+        return _read_lock_limit(process.pid)
+    if process.parent != _INIT_PID:
+        return 0
+    import psutil
+
+    with suppress(OSError, ValueError, psutil.Error):
+        inspected = psutil.Process(process.pid)
+        if mark := inspected.environ().get(_MARK_VARIABLE):
+            return int(mark)
+        for connection in inspected.net_connections("unix"):
+            name = os.path.basename(str(connection.laddr))
+            if name.startswith(_MARK_SOCKET_PREFIX):
+                return int(name.removeprefix(_MARK_SOCKET_PREFIX))
+    return 0
+
+
+def _read_lock_limit(pid: int) -> int:
+    import resource
+
+    try:
+        return resource.prlimit(pid, _RLIMIT_LOCKS)[0]
+    except ProcessLookupError:
+        return 0
+    except PermissionError:  # in a container, root can signal other users' processes but not query their limits
+        limits = read_proc_file(pid, "limits") if os.geteuid() == 0 else b""
+        found = re.search(rb"Max file locks +([0-9]+)", limits)
+        return int(found[1]) if found else 0

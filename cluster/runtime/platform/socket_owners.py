@@ -1,0 +1,71 @@
+"""Finds the process that owns a TCP socket, on Linux only.
+
+sock_diag(7) finds one socket in microseconds, while /proc/net/tcp lists all of them.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import struct
+from contextlib import suppress
+from functools import cache
+from typing import Final, NamedTuple
+
+from cluster.runtime.platform.system import IS_LINUX
+
+TcpAddress = tuple[str, int]
+
+_NETLINK_SOCK_DIAG: Final = 4
+_SOCK_DIAG_BY_FAMILY: Final = 20
+_NLM_F_REQUEST: Final = 1
+_ALL_TCP_STATES: Final = 0xFFFF_FFFF
+_NO_COOKIE: Final = 0xFFFF_FFFF_FFFF_FFFF
+_DIAG_REQUEST: Final = "=IHH8x BB2xI 36s4xQ"  # nlmsghdr, inet_diag_req_v2 and its inet_diag_sockid
+_DIAG_RESPONSE: Final = "=4xH10x 64xII"  # the type in nlmsghdr; the UID and inode in inet_diag_msg
+
+
+class SocketIdentity(NamedTuple):
+    uid: int
+    inode: int
+
+
+@cache
+def supports_socket_lookup() -> bool:
+    """Return whether `find_tcp_socket` and `has_socket_inode` work. Some Linux kernels and sandboxes lack sock_diag."""
+    if not IS_LINUX:
+        return False
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        try:
+            found = find_tcp_socket(probe.getsockname(), ("127.0.0.1", 0))
+        except OSError:
+            return False
+        return found is not None and has_socket_inode(os.getpid(), found.inode)
+
+
+def find_tcp_socket(local: TcpAddress, remote: TcpAddress) -> SocketIdentity | None:
+    """Look up the socket with these IPv4 addresses. Return None if no process has it open. May raise `OSError`."""
+    addresses = struct.pack("!HH16s16s", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]))
+    header = (struct.calcsize(_DIAG_REQUEST), _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST)
+    query = (socket.AF_INET, socket.IPPROTO_TCP, _ALL_TCP_STATES, addresses, _NO_COOKIE)
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(struct.pack(_DIAG_REQUEST, *header, *query))
+        response = kernel.recv(4_096, socket.MSG_DONTWAIT)  # the kernel responds during `send`
+    if len(response) < struct.calcsize(_DIAG_RESPONSE):
+        return None
+    message_type, uid, inode = struct.unpack_from(_DIAG_RESPONSE, response)
+    return SocketIdentity(uid, inode) if message_type == _SOCK_DIAG_BY_FAMILY and inode else None
+
+
+def has_socket_inode(pid: int, inode: int) -> bool:
+    """Return whether a process has the socket open. Return False if it has exited or may not be inspected."""
+    try:
+        descriptors = os.listdir(f"/proc/{pid}/fd")
+    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        return False
+    wanted = f"socket:[{inode}]"
+    for descriptor in reversed(descriptors):  # a new socket tends to have a high number
+        with suppress(OSError):
+            if os.readlink(f"/proc/{pid}/fd/{descriptor}") == wanted:
+                return True
+    return False

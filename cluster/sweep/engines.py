@@ -1,0 +1,106 @@
+"""Distributes simulations over workers.
+
+A *chunk* is a few consecutive seeds that one worker runs. An *engine* decides where chunks run: in this process, in a
+process pool or on Dask (see `dask_engine`).
+
+Invariants:
+- Outcomes are yielded in seed order, and only a few chunks per worker are pending at a time.
+- No worker process outlives its engine's run.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+from collections import deque
+from collections.abc import Callable, Iterator
+from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures.process import BrokenProcessPool
+from threading import Thread
+from typing import Protocol
+
+import msgspec
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.sim.run import Outcome, run_whole_script
+from cluster.sim.setup import Setup
+
+# Large enough to amortize the cost of sending a chunk to a worker, and small enough for steady progress reports.
+SEEDS_PER_CHUNK = 4
+_CHUNKS_AHEAD_PER_WORKER = 4
+
+Chunk = tuple[Setup, int, int]  # (the setup apart from the seed, first seed, last seed)
+Engine = Callable[[Iterator[Chunk]], Iterator[list[Outcome]]]
+
+
+def split_into_chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
+    """Divide the seeds from `first` to `last` inclusive into chunks."""
+    for start in range(first, last + 1, SEEDS_PER_CHUNK):
+        yield template, start, min(start + SEEDS_PER_CHUNK - 1, last)
+
+
+def run_chunk(chunk: Chunk) -> list[Outcome]:
+    """Run the seeds of one chunk sequentially. This is the task that workers execute."""
+    template, first, last = chunk
+    return [run_whole_script(msgspec.structs.replace(template, seed=seed)) for seed in range(first, last + 1)]
+
+
+def serial_engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
+    """Run all chunks in this process. This is the default engine."""
+    return map(run_chunk, chunks)
+
+
+def process_pool_engine(jobs: int) -> Engine:
+    """Return an engine that uses a pool of `jobs` local processes."""
+
+    def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
+        # Spawn rather than fork, because the caller may have threads.
+        context = multiprocessing.get_context("spawn")
+        others = set(multiprocessing.active_children())
+        with ProcessPoolExecutor(jobs, context, _initialize_worker) as pool:
+            try:
+                yield from map_in_order(chunks, lambda chunk: pool.submit(run_chunk, chunk), lambda: jobs)
+            except (KeyboardInterrupt, GeneratorExit):
+                # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
+                pool.shutdown(wait=False, cancel_futures=True)
+                for worker in set(multiprocessing.active_children()) - others:
+                    worker.terminate()
+                raise
+            except BrokenProcessPool as error:
+                raise EnvironmentFailed("a worker process was killed by an external signal") from error
+
+    return engine
+
+
+def _initialize_worker() -> None:
+    """Make a worker ignore Ctrl-C, which the parent handles, and exit when the parent does."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    Thread(target=_exit_with_parent, daemon=True).start()
+
+
+def _exit_with_parent() -> None:
+    """Exit when the parent process ends. A killed parent cannot stop its workers."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
+
+
+class PendingChunk(Protocol):
+    """A submitted chunk. `result` blocks until it has finished."""
+
+    def result(self) -> list[Outcome]: ...
+
+
+def map_in_order(
+    chunks: Iterator[Chunk], submit: Callable[[Chunk], PendingChunk], worker_count: Callable[[], int]
+) -> Iterator[list[Outcome]]:
+    """Submit chunks with `submit`, a few ahead per worker, and yield their outcomes in submission order."""
+    pending: deque[PendingChunk] = deque()
+    for chunk in chunks:
+        pending.append(submit(chunk))
+        if len(pending) >= worker_count() * _CHUNKS_AHEAD_PER_WORKER:
+            yield pending.popleft().result()
+    while pending:
+        yield pending.popleft().result()

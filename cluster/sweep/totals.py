@@ -1,0 +1,88 @@
+"""Adds up the outcomes of a sweep (one simulation per seed), and derives its verdict.
+
+A sweep that exercised nothing, or could not be checked, does not pass.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+
+from cluster.core.types import Micros
+from cluster.sim.counters import RunCounters
+from cluster.sim.run import Outcome
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+
+
+class Failure(msgspec.Struct, frozen=True):
+    """A failing run as it was found (`outcome`) and after shrinking (`minimized`)."""
+
+    outcome: Outcome
+    minimized: Outcome
+
+
+class SweepTotals(msgspec.Struct):
+    """The running totals of a sweep. Counts and durations are sums over its `Outcome`s, except for `wall_s`."""
+
+    seeds: int = 0
+    steps: int = 0
+    messages: int = 0
+    heartbeats: int = 0
+    gossip: int = 0
+    virtual_us: Micros = 0
+    wall_s: float = 0.0
+    violating_seeds: int = 0  # seeds with a violation
+    unchecked_seeds: int = 0  # seeds whose client history could not be fully checked
+    exercised: RunCounters = msgspec.field(default_factory=RunCounters)
+    failures: list[Failure] = msgspec.field(default_factory=list)
+    trace_hash: str = ""
+    interrupted: bool = False
+    error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
+    rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
+    lines: list[LineResult] = []  # one for each script line, merged over all seeds
+    gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
+
+    @property
+    def verdict(self) -> str:
+        """The result of `derive_verdict` as one word for reports: "violated", "unknown", "vacuous" or "good"."""
+        code = self.derive_verdict().code
+        if code is ExitCode.UNKNOWN:
+            return "vacuous" if self.vacuous and not self.unchecked_seeds else "unknown"
+        return "violated" if code is ExitCode.VIOLATION else "good"
+
+    def derive_verdict(self) -> RunVerdict:
+        """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
+        unknown = ""
+        if self.unchecked_seeds:
+            count = self.unchecked_seeds
+            unknown = f"the client history of {count} seed{'s' * (count != 1)} could not be fully checked"
+        elif self.vacuous:
+            unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
+        return derive_verdict(self.lines, violated=self.violating_seeds > 0, inconclusive_reason=unknown)
+
+    @property
+    def vacuous(self) -> bool:
+        """Whether the sweep tested nothing: no leader was elected, or no write was acknowledged.
+
+        If the sweep has a script, a successful read is accepted in place of an acknowledged write.
+        """
+        counters = self.exercised
+        return not (counters.leader_changes and (counters.acked or (self.lines and counters.reads)))
+
+    def add(self, outcome: Outcome) -> None:
+        self.seeds += 1
+        self.steps += outcome.steps
+        self.messages += outcome.messages
+        self.heartbeats += outcome.heartbeats
+        self.gossip += outcome.gossip
+        self.virtual_us += outcome.virtual_us
+        self.exercised.add(outcome.exercised)
+        self.violating_seeds += outcome.violation is not None
+        self.unchecked_seeds += bool(outcome.unchecked_reason)
+        self.rejected_lines.update(outcome.rejected_lines)
+        self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
+        self.lines = self.lines or [LineResult(result.line) for result in outcome.lines]
+        for total, result in zip(self.lines, outcome.lines, strict=True):
+            total.merge(result)
