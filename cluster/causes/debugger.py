@@ -388,15 +388,18 @@ class ReadOnlyDebugger(Generic[RunT]):
             self.go_to_violation()
         first = self.run.violation
         assert first is not None, "the current step is that of a violation"
-        violation = dict(list_violations(trace)).get(self.step)
-        witnesses = [
-            Witnessed(self._step_of_observation(cited), cited.node, cited.text) for cited in first.observations
-        ]
-        witnesses = witnesses or [Witnessed(self.step, "", line) for line in first.witness]
-        violation = violation or CheckStatusChanged(
+        violation = dict(list_violations(trace)).get(self.step) or CheckStatusChanged(
             self.run.at_us(self.step), first.check_name, "violated", first.evidence, 1
         )
-        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, witnesses)
+        proof = self._build_proof(first) if violation.check_name == first.check_name else []
+        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, proof)
+
+    def _build_proof(self, violation: ViolationEvidence) -> list[Witnessed]:
+        """Convert the checker's observations to claims or, if it cites none, its witness lines."""
+        observations = [
+            Witnessed(self._step_of_observation(cited), cited.node, cited.text) for cited in violation.observations
+        ]
+        return observations or [Witnessed(self.step, "", line) for line in violation.witness]
 
     def _step_of_observation(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)

@@ -19,7 +19,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.claims import Claim, Handled, MessageSummary, Witnessed
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, EventType, Explainer, ProtocolSet, StateListing, ViolationSubject
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
@@ -86,6 +86,7 @@ class ObservedExplainer(Explainer):
 
     def __init__(self) -> None:
         self.stderr = StderrIndex()
+        self.witness_by_check: dict[str, tuple[str, ...]] = {}  # the lines that prove a check's violation
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
         assert isinstance(payload, ObservedMessage)
@@ -135,16 +136,18 @@ class ObservedExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """List the faults that dropped messages before the violation. The trace cannot tell which one mattered."""
+        """List the checker's witness, then every fault that dropped messages: any of them may have mattered."""
         losses: dict[int, list[LostMessage]] = {}
         for lost in trace.losses:
             if lost.fault and lost.step <= violation.step:
                 losses.setdefault(lost.fault, []).append(lost)
         commands = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
-        return [
+        dropped = [
             FaultDropped(lost[0].step, fault, commands.get(fault, "unknown"), len(lost), lost[0].number)
             for fault, lost in reversed(losses.items())
         ]
+        witness = self.witness_by_check.get(violation.invariant, ())
+        return [*(Witnessed(violation.step, "", line) for line in witness), *dropped]
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         if not is_node(node):

@@ -42,6 +42,7 @@ STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and 
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # An upper bound on the interval between two batches of the router's message log.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
+_LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
 # A message ID above all real ones. In a `_SortKey`, it sorts a lab event after all messages with the same time.
 _AFTER_ALL_MESSAGES: Final = 1 << 62
 
@@ -105,8 +106,10 @@ class ObservedRun(LoggedRun):
             case traffic.StderrLogged():
                 for line in event.lines:
                     self._builder.protocols.explainer.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
-            case traffic.RunChecked() if self.violation is not None:
-                self.violation = replace(self.violation, witness=event.witness)
+            case traffic.RunChecked():
+                # The witness belongs to the workload's check, which need not be the first one that failed.
+                witnesses = dict.fromkeys((self.opened.workload, _LIN_KV_CHECK), event.witness)
+                self._builder.protocols.explainer.witness_by_check = witnesses
             case CheckStatusChanged(state="violated"):
                 self.violation = self.violation or RecordedViolation(event.check_name, event.evidence, event.at_us)
                 self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))

@@ -13,7 +13,7 @@ from cluster.causes.diagram import FAN, FAULT, FOLD, LOSS, MESSAGE, build_rows
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e
-from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged
+from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged, RunChecked
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 
 
@@ -50,6 +50,20 @@ def test_violation_lists_the_witness_and_the_faults_that_dropped_messages():
     _, witness, dropped = (reason.claim for reason in ask(lost_broadcast(), "why violation").reasons)
     assert witness.observation == "n1 never read 17"
     assert dropped == FaultDropped(dropped.step, 1, "cut n0 | n1,n2", 1, 4)
+
+
+@pytest.mark.parametrize("checks", [("broadcast", "protocol"), ("protocol", "broadcast"), ("protocol", "linearizable")])
+def test_witness_is_listed_only_for_the_violation_of_the_workload_check(checks):
+    lab = SampleLab()
+    for check in checks:
+        lab.add(e.CheckStatusChanged(lab.tick(), check, "violated", "any text", 1))
+    lab.add(RunChecked(lab.tick(), witness=("n1 never read 17",)))
+    debugger = ReadOnlyDebugger(lab.run(), lambda name, data: None)
+    for check in checks:
+        debugger.answer("to violation")
+        violated, *witness = (reason.claim for reason in debugger.answer("why violation").reasons)
+        assert violated.invariant == check
+        assert [claim.observation for claim in witness] == ([] if check == "protocol" else ["n1 never read 17"])
 
 
 def test_status_reports_the_process_state_of_nodes_but_not_of_clients():
