@@ -238,10 +238,15 @@ class ReadOnlyDebugger(Generic[RunT]):
     def _go_to_step(self, step: int, description: str = "") -> Answer:
         """Move to a step. The answer contains `description` or, by default, what happened at that step."""
         self.step = step
-        heading = f"step {step}, {format_seconds(self.run.at_us(step))}"
+        trace = self.run.trace
+        heading = f"step {step}" if trace.is_discarded(step) else f"step {step}, {format_seconds(self.run.at_us(step))}"
         if description:
             return self._answer_with(f"{heading}: {description}")
-        reasons = render_reasons(claims_at_step(self.run.trace, step))
+        if trace.is_discarded(step):
+            return self._answer_with(
+                heading, f"  this step was discarded: the trace begins at step {trace.first_step:,}"
+            )
+        reasons = render_reasons(claims_at_step(trace, step))
         return self._answer_with(
             heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
         )

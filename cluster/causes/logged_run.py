@@ -7,10 +7,10 @@ The run's *trace* is its ordered list of events, numbered as *steps*. The debugg
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.types import Micros
 
@@ -30,21 +30,20 @@ class LoggedRun(ABC):
 
     @property
     @abstractmethod
-    def step_times_us(self) -> Sequence[Micros]:
-        """The time of every step, including discarded ones, by step number. Step 0 is the start of the trace."""
+    def step_times(self) -> StepTimes:
+        """The times of the steps in `trace`."""
 
     @property
     def steps_available(self) -> int:
-        return len(self.step_times_us) - 1
+        return self.step_times.last_step
 
     def at_us(self, step: int) -> Micros:
         """Return the time of an available step."""
-        return self.step_times_us[step]
+        return self.step_times.time_of(step)
 
     def step_at(self, at_us: Micros) -> int | None:
         """Return the last step at or before a time, or None if the trace ends earlier."""
-        times = self.step_times_us
-        return None if times[-1] < at_us else bisect_right(times, at_us) - 1
+        return self.step_times.step_at(at_us)
 
     def advance_to(self, step: int) -> bool:
         """Return whether the trace has `step`. A query never advances the lab."""

@@ -75,6 +75,7 @@ class RunTrace:
 
     def __init__(self, protocols: ProtocolSet) -> None:
         self.protocols = protocols
+        self.first_step = 0  # above 0 in a trimmed trace
         self.turns: list[Turn] = []
         self.losses: list[LostMessage] = []
         self.events: list[ExternalEvent] = []
@@ -158,6 +159,7 @@ class RunTrace:
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
         """Return a copy that starts at `step`, with a snapshot of the nodes and active faults for the earlier part."""
         trimmed = RunTrace(self.protocols)
+        trimmed.first_step = step
         fields = self.protocols.fields
         for node in nodes:
             trimmed._processes[node] = [(step, self.process_state(node, step))]
@@ -190,6 +192,10 @@ class RunTrace:
     def last_step(self) -> int:
         """The last step with a node input, fault, process change or violation."""
         return max(_last_step(self.turns), _last_step(self.events))
+
+    def is_discarded(self, step: int) -> bool:
+        """Check whether trimming has removed a step. Step 0 and the starts of active faults always remain."""
+        return 0 < step < self.first_step and not self.events_at(step)
 
     def turns_at(self, step: int) -> Sequence[Turn]:
         """Return the turns of one step. There are none if it only involved a client, a disk or a lost message."""

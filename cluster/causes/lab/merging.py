@@ -15,13 +15,13 @@ If a node's reports were dropped or tracing was off, the trace has a *gap* for t
 from __future__ import annotations
 
 import heapq
-from array import array
 from collections import deque
 from collections.abc import Callable
 from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.step_times import StepTimes
 from cluster.commands import model, parse
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.errors import UsageError
@@ -83,7 +83,7 @@ class TraceMerger:
 
     def __init__(self, on_record: Callable[[Record], None], began_us: Micros) -> None:
         self._add_record = on_record
-        self.times = array("q", (0,))  # the trace time of each step
+        self.times = StepTimes()
         self._began_us = began_us  # moves forward by the length of each freeze
         self._frozen_since_us: Micros = 0
         self._waiting: list[tuple[Micros, int, NodeId, _Report]] = []
@@ -156,13 +156,11 @@ class TraceMerger:
 
     def to_trace_time(self, machine_us: Micros) -> Micros:
         """Convert a machine time to trace time, capped at the time of the newest step."""
-        return min(self.times[-1], machine_us - self._began_us)
+        return min(self.times.time_of(self.times.last_step), machine_us - self._began_us)
 
     def _begin_step(self, at_us: Micros) -> tuple[int, Micros]:
         """Add a step, and return its number and its trace time, which excludes freezes."""
-        now = max(self.times[-1], (self._frozen_since_us or at_us) - self._began_us)
-        self.times.append(now)
-        return len(self.times) - 1, now
+        return self.times.add_step((self._frozen_since_us or at_us) - self._began_us)
 
     def _allocate_id(self) -> int:
         """Allocate an id. Messages and all other inputs share one sequence."""
@@ -181,7 +179,7 @@ class TraceMerger:
     def _open_gap(self, node: NodeId, cause: GapCause) -> None:
         """Start a gap in the trace of `node`, or of all nodes if `node` is ""."""
         for affected in [node] if node else self._fields:
-            self._add_record(TraceInterrupted(len(self.times), affected, cause))
+            self._add_record(TraceInterrupted(self.times.last_step + 1, affected, cause))
         if cause is GapCause.DROPPED:
             self._stale.add(node)
 

@@ -12,12 +12,12 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final
 
 from cluster.causes.lab.merging import TraceMerger, WireMessage
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.logged_run import LoggedRun
+from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import RecordedViolation
 from cluster.core.types import Micros, NodeId, sorted_by_number
@@ -46,7 +46,6 @@ class RecordedRun(LoggedRun):
         self.nodes: tuple[NodeId, ...] = opened.nodes
         self.injected_bugs = opened.injected_bugs  # the names of the injected bugs
         self.over = over  # whether the run has ended
-        self._trimmed_to_step = 0  # the trace has been discarded up to this step
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
         self.violation: RecordedViolation | None = None
 
@@ -66,7 +65,7 @@ class RecordedRun(LoggedRun):
     @property
     def is_trimmed(self) -> bool:
         """Whether the oldest steps have been discarded."""
-        return self._trimmed_to_step > 0
+        return self.trace.first_step > 0
 
     def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
         """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
@@ -86,10 +85,11 @@ class RecordedRun(LoggedRun):
     def merge_until(self, until_us: Micros) -> None:
         """Append the queued reports up to `until_us` (on the host's clock) to the trace, and trim it if it is full."""
         self._merger.merge_until(until_us)
-        if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
-            self._trimmed_to_step = self.steps_available - self._steps_max // 2
-            self._trace = self.trace.trimmed_to(self._trimmed_to_step, self.nodes)
-            self._merger.forget_messages_up_to(self._trimmed_to_step)
+        if not self.over and self.steps_available - self.trace.first_step > self._steps_max:
+            step = self.steps_available - self._steps_max // 2
+            self._trace = self.trace.trimmed_to(step, self.nodes)
+            self.step_times.discard_before(step, keep=[event.step for event in self.trace.events])
+            self._merger.forget_messages_up_to(step)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""
@@ -98,7 +98,7 @@ class RecordedRun(LoggedRun):
     # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 
     @property
-    def step_times_us(self) -> Sequence[Micros]:
+    def step_times(self) -> StepTimes:
         return self._merger.times
 
     @property

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from cluster.causes.explainer import MessageKind
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.participants import OTHER_PARTICIPANTS
+from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.ready import Tick
 from cluster.core.types import SECOND, Micros, NodeId
@@ -77,8 +78,7 @@ class TraceBuilder:
     def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
         self.protocols = ObservedProtocols()
         self.trace = RunTrace(self.protocols)
-        # The time of each step.
-        self.times: list[Micros] = [0]
+        self.times = StepTimes()
         self.participants = set(nodes)
         self._nodes = frozenset(nodes)
         self._zero_us = zero_us
@@ -89,8 +89,7 @@ class TraceBuilder:
 
     def _next_step(self, machine_us: Micros) -> tuple[int, Micros]:
         """Allocate the next step, and return its number and its time in the trace."""
-        self.times.append(max(self.times[-1], machine_us - self._zero_us))
-        return len(self.times) - 1, self.times[-1]
+        return self.times.add_step(machine_us - self._zero_us)
 
     def _add_turn(
         self,
@@ -246,7 +245,7 @@ class TraceBuilder:
         self._add_external(event, previous)
 
     def _role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:
-        step = len(self.times)
+        step = self.times.last_step
         values: dict[str, turns.Value] = {"role": role, "term": term}
         return tuple(FieldChange(field, self.trace.value(node, field, step), value) for field, value in values.items())
 

@@ -12,7 +12,6 @@ Invariants:
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Sequence
 from operator import itemgetter
 from typing import Final
 
@@ -21,6 +20,7 @@ from msgspec.structs import replace
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.builder import LabEvent, TraceBuilder
 from cluster.causes.participants import sort_participants
+from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import RecordedViolation, list_violations
 from cluster.core.types import MS, Micros
@@ -76,7 +76,6 @@ class ObservedRun(LoggedRun):
         self.untraced_count = 0
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
         self._steps_max = steps_max
-        self._trimmed_to_step = 0
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
 
@@ -139,7 +138,7 @@ class ObservedRun(LoggedRun):
         for _, entry in self._queue[:count]:
             self._append(entry)
         del self._queue[:count]
-        if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
+        if not self.over and self.steps_available - self.trace.first_step > self._steps_max:
             self._trim()
 
     def _append(self, entry: _QueueEntry) -> None:
@@ -157,15 +156,16 @@ class ObservedRun(LoggedRun):
 
     def _trim(self) -> None:
         """Discard the older half of the trace."""
-        self._trimmed_to_step = self.steps_available - self._steps_max // 2
-        self._builder.trace = self.trace.trimmed_to(self._trimmed_to_step, self.opened.nodes)
+        step = self.steps_available - self._steps_max // 2
+        self._builder.trace = self.trace.trimmed_to(step, self.opened.nodes)
+        self.step_times.discard_before(step, keep=[event.step for event in self.trace.events])
         for record in self.undelivered.values():
             self._builder.add_message_update(record)  # a held message must stay selectable, however old it is
 
     # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 
     @property
-    def step_times_us(self) -> Sequence[Micros]:
+    def step_times(self) -> StepTimes:
         return self._builder.times
 
     @property

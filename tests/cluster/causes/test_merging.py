@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 from collections.abc import Callable
 
 import pytest
@@ -151,6 +152,8 @@ def test_live_trace_drops_its_older_half_at_the_limit() -> None:
     run.merge_until(1 << 60)
     assert len(run.trace.turns) < len(whole.turns) / 2
     assert run.trace.turns[-1] == whole.turns[-1]
+    assert len(pickle.dumps(run.step_times)) < 800 * 16 + 500  # two 8-byte numbers per step
+    assert run.at_us(whole.turns[-1].step) == whole.turns[-1].at_us
     for node in PARTITIONED.members:
         assert (
             run.trace.process_state(node, run.steps_available) == whole.process_state(node, run.steps_available) == "up"

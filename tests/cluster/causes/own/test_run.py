@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import pickle
 
 import pytest
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e
 from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged, RunChecked
+from cluster.telemetry.turns import RECORD
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 
 
@@ -168,6 +170,33 @@ def test_trimmed_trace_keeps_an_old_held_message():
     assert len(run.trace.turns) < 50
     assert run.trace.find_message(held + 1) is None
     assert (list(run.undelivered), run.trace.find_message(held).sent.kind) == ([held], "vote")
+
+
+def run_partitioned_lab(message_count):
+    """Return a running lab that keeps 40 steps. Step 4 starts a partition, and each message takes two steps."""
+    lab = SampleLab()
+    lab.partition()
+    for _ in range(message_count):
+        lab.send("n1", "n2", {"type": "heartbeat"})
+    run = ObservedRun(lab.events[0], over=False, steps_max=40)
+    for event in lab.events[1:]:
+        run.add_event(event)
+        run.merge_until(run.reported_us)
+    return run
+
+
+def test_step_times_are_discarded_with_the_steps():
+    run = run_partitioned_lab(1_000)
+    assert run.steps_available == 2_004
+    assert len(pickle.dumps(run.step_times)) < 1_000
+    assert all(run.at_us(turn.step) == turn.at_us for turn in run.trace.turns if turn.input_kind != RECORD)
+
+
+def test_active_fault_keeps_its_time_and_a_discarded_step_shows_none():
+    debugger = ReadOnlyDebugger(run_partitioned_lab(100), lambda name, data: None)
+    assert debugger.answer("to fault").text[0].startswith("step 4, 0.0050 s")
+    assert debugger.answer("to 9").text == ("step 9", "  this step was discarded: the trace begins at step 176")
+    assert debugger.answer("to 176").text[0] == "step 176, 0.0910 s"
 
 
 @pytest.mark.parametrize("command", ["export mermaid -", "export shiviz -", "export chrome -", "why m6", "show stderr"])
