@@ -15,9 +15,9 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.explainer import ProtocolSet
 from cluster.causes.pattern_parser import NUMBER_PATTERN, WordReader, read_pattern, read_targets
 from cluster.causes.patterns import Pattern, Targets
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import Command, parse
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.quantities import is_unit, read_duration

@@ -12,29 +12,32 @@ change a run. In a simulated run, such a change creates a *branch*: an alternati
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, ClassVar, Final, Generic, TypeVar
 
 import msgspec
 
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
+from cluster.causes.claim_builders import node_status_claims
 from cluster.causes.claims import Claim, Witnessed
+from cluster.causes.debuggable_run import DebuggableRun as DebuggableRun  # MOVED
+from cluster.causes.debuggable_run import ViolationEvidence as ViolationEvidence  # MOVED
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
 from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
-from cluster.causes.observations import node_status_claims
 from cluster.causes.pattern_parser import ROLES
-from cluster.causes.patterns import Hit, Pattern, event_types
-from cluster.causes.questions import claims_at_step, explain_hit, explain_newest_match, resolve_targets
+from cluster.causes.patterns import Hit, Pattern, event_types, resolve_targets
+from cluster.causes.questions import claims_at_step
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims
-from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.trace import RunTrace
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
 from cluster.causes.why import describe_message_outcome, explain_message, explain_step
+from cluster.causes.why_pattern import explain_hit, explain_newest_match
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
@@ -77,86 +80,6 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     hits: tuple[Hit, ...] = ()
     # The UI displays `text` from this line index on, because its sequence diagram already shows the earlier lines.
     summary_line: int = 0
-
-
-class ViolationEvidence(Protocol):
-    """An invariant violation, as a checker reported it.
-
-    Attributes:
-        evidence: The checker's summary of the violation.
-        observations: The records that the checker cites, each with a node and a time.
-        witness: Supporting lines of text, which are shown if there are no observations.
-    """
-
-    @property
-    def check_name(self) -> str: ...
-    @property
-    def evidence(self) -> str: ...
-    @property
-    def witness(self) -> Sequence[str]: ...
-    @property
-    def observations(self) -> Sequence[CitedObservation]: ...
-
-
-class DebuggableRun(Protocol):
-    """A simulated or recorded run, as the debugger sees it.
-
-    Attributes:
-        parent: For a branch, the name of the run that it forked from; otherwise "".
-        fork_step: The step at which the branch forked.
-        branch_command: The command that created the branch.
-        steps_available: The number of steps available so far.
-        over: Whether the run has ended.
-        violation_step: The step at which `violation` was detected.
-        injected_bugs: The names of the injected bugs.
-    """
-
-    @property
-    def name(self) -> str: ...
-    @property
-    def trace(self) -> RunTrace: ...
-    @property
-    def parent(self) -> str: ...
-    @property
-    def fork_step(self) -> int: ...
-    @property
-    def branch_command(self) -> str: ...
-    @property
-    def nodes(self) -> tuple[NodeId, ...]: ...
-    @property
-    def steps_available(self) -> int: ...
-    @property
-    def over(self) -> bool: ...
-    @property
-    def violation(self) -> ViolationEvidence | None: ...
-    @property
-    def violation_step(self) -> int: ...
-    @property
-    def injected_bugs(self) -> Sequence[str]: ...
-
-    def at_us(self, step: int) -> Micros:
-        """Return the time of an available step."""
-        ...
-
-    def step_at(self, at_us: Micros) -> int | None:
-        """Return the last step at or before a time, or None if the run ends earlier."""
-        ...
-
-    def advance_to(self, step: int) -> bool:
-        """Advance to `step` if possible. Return whether the run has that step."""
-        ...
-
-    def finish(self) -> None:
-        """Advance to the end of the run, if it is simulated."""
-        ...
-
-    def find_message(self, message_id: int) -> TracedMessage | None:
-        """Return a message with its delivery or loss, or None if no message has this id."""
-        ...
-
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        """Yield the matches of a pattern after step `after`."""
-        ...
 
 
 RunT = TypeVar("RunT", bound=DebuggableRun)

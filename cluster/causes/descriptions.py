@@ -10,13 +10,13 @@ from collections.abc import Collection
 from typing import Final
 
 from cluster.causes import rendering
-from cluster.causes.explainer import ProtocolSet
-from cluster.causes.observations import (
+from cluster.causes.claim_builders import (
     claim_of_external_event,
     describe_input_and_effects,
     sent_claims,
     summarize_message,
 )
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn

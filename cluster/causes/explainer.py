@@ -15,83 +15,21 @@ explainer in the trace's `ProtocolSet`.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from enum import Enum, auto
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
 import msgspec
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.message_kinds import MessageKind
+from cluster.causes.pattern_events import EventType
+from cluster.causes.protocol_set import ProtocolSet as ProtocolSet  # MOVED
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import LostMessage, SentMessage, TraceReport, Turn, Value
+from cluster.telemetry.turns import SentMessage, TraceReport, Turn, Value
 from cluster.telemetry.violations import ViolationDetail
 
 if TYPE_CHECKING:
-    from cluster.causes.pattern_parser import WordReader
     from cluster.causes.patterns import Pattern
     from cluster.causes.trace import Gap, RunTrace
-
-
-class Prominence(Enum):
-    """How the debugger displays messages of one kind, unless they change something important at the receiver."""
-
-    NOTABLE = auto()  # drawn in the sequence diagram
-    ROUTINE = auto()  # collapsed into a summary row in the diagram
-    PERIODIC = auto()  # collapsed in the diagram, and only counted in a Mermaid export
-    BACKGROUND = auto()  # like PERIODIC, and omitted from other exports and from lists of sent messages
-
-
-class MessageKind(msgspec.Struct, frozen=True):
-    """A kind of message, such as Raft's `VoteResponse`.
-
-    Attributes:
-        alias: Another name that patterns accept.
-        is_response: Whether the message is a response. The diagram groups responses by receiver, and other messages by
-            broadcast.
-        awaited_by: The role that waits for this message, such as "candidate", or "". If the receiver has another role,
-            the message is late, and the diagram may collapse it.
-    """
-
-    name: str
-    prominence: Prominence = Prominence.NOTABLE
-    alias: str = ""
-    is_response: bool = False
-    awaited_by: str = ""
-
-
-class ArgumentType(Enum):
-    """The type of the value that may follow an event's name in a pattern, such as the number in `commit 21`."""
-
-    NUMBER = auto()
-    KEY = auto()
-
-
-class EventType(msgspec.Struct, frozen=True):
-    """Something that a pattern can search for, such as a commit or a crash.
-
-    The default syntax is `NAME [VALUE] [of NODES]` or `NODE NAME`.
-
-    Attributes:
-        matches: Checks whether the event occurred in a turn. None if it occurs outside turns, as a crash does.
-        is_input: Whether the event is a node's input. The command `to PATTERN`, which runs to the next match, stops
-            before an input, and after any other event.
-        argument: The type of VALUE, if it is a number or a key.
-        choices: The valid words for VALUE, if it is one of a fixed set.
-        shorthands: Pairs of (word, value). In a pattern, the word alone means `NAME value`.
-        parse_arguments: Replaces the default syntax. It parses the words after NAME and returns the completed pattern.
-        check_trace: Raises `UsageError` if a trace cannot contain the event, as when an older release recorded it.
-    """
-
-    name: str
-    description: str
-    matches: Callable[[Turn, Pattern], bool] | None = None
-    is_input: bool = False
-    argument: ArgumentType | None = None
-    choices: tuple[str, ...] = ()
-    aliases: tuple[str, ...] = ()
-    shorthands: tuple[tuple[str, str], ...] = ()
-    # The pattern that it receives has `event` set, and also `at_nodes` if a node preceded the name.
-    parse_arguments: Callable[[WordReader, Pattern], Pattern] | None = None
-    check_trace: Callable[[RunTrace], None] | None = None
 
 
 class Causes(msgspec.Struct, frozen=True):
@@ -239,60 +177,3 @@ class Explainer:
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
         """Return records of a node's whole state at `step`. They replace the earlier steps when a trace is trimmed."""
         return ()
-
-
-class ProtocolSet:
-    """The explainers of all protocols in a run. If several can answer a question, the first one is used.
-
-    Attributes:
-        is_observed: Whether the nodes are a user's programs, which can only be observed from outside. Their messages
-            are arbitrary JSON, and their state is mostly unknown.
-        chain_turns_max: The maximum number of turns in a causal chain, or 0 for no limit.
-    """
-
-    is_observed = False
-    chain_turns_max = 0
-
-    def __init__(self, *explainers: Explainer) -> None:
-        self.explainers = explainers
-        self.message_kinds = {kind.name: kind for each in explainers for kind in each.message_kinds}
-        self.message_fields = tuple([field for each in explainers for field in each.message_fields])
-        self.fields = {field: initial for each in explainers for field, initial in each.fields.items()}
-        self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
-        self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
-        self.parts = {part: each for each in explainers for part in each.state_parts}
-        self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
-        self.periodic_kinds = self._kinds_with(Prominence.PERIODIC) | self.background_kinds
-        self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
-
-    def _kinds_with(self, prominence: Prominence) -> frozenset[str]:
-        return frozenset([name for name, kind in self.message_kinds.items() if kind.prominence is prominence])
-
-    def add_kind(self, kind: MessageKind, owner: Explainer) -> None:
-        """Add a kind of message that was discovered while tracing."""
-        self.message_kinds[kind.name] = kind
-        self._owners[kind.name] = owner
-
-    def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
-        """Return whether the diagram may collapse a message. `lost` is the record of its loss, if it was lost."""
-        return self.message_kinds[sent.kind].prominence is not Prominence.NOTABLE
-
-    def explainer_of_invariant(self, invariant: str) -> Explainer:
-        """Return the explainer that lists an invariant, or else the first one."""
-        return next((each for each in self.explainers if invariant in each.invariants), self.explainers[0])
-
-    def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
-        return self._owners[summary.kind].summarize(summary, payload)
-
-    def grouping_key(self, sent: SentMessage) -> Hashable:
-        return self._owners[sent.kind].grouping_key(sent)
-
-    def event_claims(self, turn: Turn) -> list[Claim]:
-        return [claim for each in self.explainers for claim in each.event_claims(turn)]
-
-    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
-        answers = (each.explain_turn(trace, turn) for each in self.explainers)
-        return next((causes for causes in answers if causes is not None), None)
-
-    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> tuple[TraceReport, ...]:
-        return tuple([report for each in self.explainers for report in each.state_reports(trace, node, step)])

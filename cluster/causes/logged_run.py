@@ -16,7 +16,7 @@ from cluster.core.types import Micros
 
 
 class LoggedRun(ABC):
-    """Implements the queries of `debugger.DebuggableRun` from a trace and the times of its steps."""
+    """Implements the queries of `DebuggableRun` from a trace and the times of its steps."""
 
     name = "a"
     parent = ""

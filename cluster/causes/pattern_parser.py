@@ -11,9 +11,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.explainer import ArgumentType, EventType, ProtocolSet
 from cluster.causes.participants import is_node
+from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.patterns import MESSAGE, OPERATORS, ROLE_OR_LEADER_CHANGE, Condition, Pattern, Targets, event_types
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 

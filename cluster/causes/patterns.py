@@ -9,7 +9,7 @@ trace's numbered *steps*. Most matches occur in a *turn*: one node's handling of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from heapq import merge
 from operator import attrgetter
@@ -17,10 +17,11 @@ from typing import Final
 
 import msgspec
 
+from cluster.causes.claim_builders import responsible_fault_id, summarize_message
 from cluster.causes.claims import MessageLost
 from cluster.causes.descriptions import describe_external_event, describe_turn
-from cluster.causes.explainer import ArgumentType, EventType, ProtocolSet
-from cluster.causes.observations import responsible_fault_id, summarize_message
+from cluster.causes.pattern_events import ArgumentType, EventType
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
@@ -207,6 +208,19 @@ def meets_condition(sent: SentMessage, condition: Condition) -> bool:
 
 
 # ---- nodes -----------------------------------------------------------------------------------------------------------
+
+
+def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
+    """Convert node names and the roles `leader` and `followers` to the nodes that they mean at `step`.
+
+    `leader` is the leader with the highest term, and `followers` are all other nodes.
+    """
+    leading = [
+        (trace.int_value(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
+    ]
+    leader = max(leading, key=lambda record: record[0])[1] if leading else ""
+    names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}
+    return [node for target in targets for node in names.get(target, [target]) if node]
 
 
 def _is_among_targets(trace: RunTrace, node: NodeId, targets: Targets, step: int) -> bool:

@@ -9,62 +9,14 @@ A parameter named `nodes` lists all nodes of the run.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-
 from cluster.causes import claims
+from cluster.causes.claim_builders import claim_of_external_event, claim_of_turn, gap_claim, sent_claims
 from cluster.causes.claims import Claim
-from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, sent_claims
-from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Hit, Pattern, find_hits, matching_turn
-from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import describe_message_outcome, explain_message, explain_step, explain_turn
+from cluster.causes.why import describe_message_outcome
 from cluster.core.raft.ready import Persisted
-from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import ExternalEvent, Turn
-
-
-def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
-    """Explain the newest match of `pattern` up to `step`. Return an empty list if there is no match."""
-    for explainer in trace.protocols.explainers:
-        if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
-            return list(dict.fromkeys(own_answer))
-    concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
-    answer = _explain_newest_hit(trace, pattern, step)
-    gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
-    if pattern.event == ROLE_OR_LEADER_CHANGE:
-        answer += _describe_node_condition(trace, pattern.at_nodes[0], nodes, step)
-    return list(dict.fromkeys([*answer, *gaps]))
-
-
-def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
-    """Describe what affects a node at `step`: anything unusual in each protocol, then the active faults."""
-    for explainer in trace.protocols.explainers:
-        yield from explainer.diagnose_node(trace, node, nodes, step)
-    for began_step, fault in faults_on(trace, (node,), step, step):
-        yield claims.FaultActive(began_step, node, fault.id, fault.text, step)
-
-
-def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
-    """Build the core of `explain_newest_match`'s answer: the causes of the match, without any further context."""
-    newest: Hit | None = None
-    for hit in find_hits(trace, pattern, 0):
-        if hit.step > step:
-            break
-        newest = hit
-    if newest is None:
-        return []
-    if newest.message and trace.handling_turn(newest.message) is None:  # it was lost
-        return explain_message(trace, newest.message)
-    turn = matching_turn(trace, pattern, newest)
-    if turn is None:
-        return [claim_of_external_event(external_event) for external_event in trace.events_at(newest.step)]
-    return explain_turn(trace, turn)
-
-
-def explain_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
-    """Explain one match of a pattern."""
-    return explain_message(trace, hit.message) if hit.message else explain_step(trace, hit.step)
 
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
@@ -111,16 +63,3 @@ def _is_crash_after(trace: RunTrace, external_event: ExternalEvent, turn: Turn) 
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
     return external_event.step > turn.step or trace.process_state(turn.node, turn.step) == "down"
-
-
-def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
-    """Convert node names and the roles `leader` and `followers` to the nodes that they mean at `step`.
-
-    `leader` is the leader with the highest term, and `followers` are all other nodes.
-    """
-    leading = [
-        (trace.int_value(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
-    ]
-    leader = max(leading, key=lambda record: record[0])[1] if leading else ""
-    names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}
-    return [node for target in targets for node in names.get(target, [target]) if node]

@@ -14,8 +14,8 @@ from typing import Final
 import msgspec
 
 from cluster.causes import claims
+from cluster.causes.claim_builders import claim_of_external_event, gap_claim, group_losses
 from cluster.causes.claims import Claim, Losses
-from cluster.causes.observations import claim_of_external_event, gap_claim, group_losses
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged

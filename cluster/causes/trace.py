@@ -21,7 +21,8 @@ from typing import TypeVar, cast
 
 import msgspec
 
-from cluster.causes.explainer import ProtocolSet, TraceIndex
+from cluster.causes.explainer import TraceIndex
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged

@@ -13,9 +13,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from cluster.causes import claims
-from cluster.causes.claims import Claim
-from cluster.causes.descriptions import describe_effects
-from cluster.causes.observations import (
+from cluster.causes.claim_builders import (
     claim_of_external_event,
     claim_of_turn,
     gap_claim,
@@ -23,6 +21,8 @@ from cluster.causes.observations import (
     responsible_fault_id,
     summarize_message,
 )
+from cluster.causes.claims import Claim
+from cluster.causes.descriptions import describe_effects
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace

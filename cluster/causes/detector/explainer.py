@@ -26,12 +26,13 @@ from cluster.causes.detector.suspicions import (
     summarize_suspicions,
     verdict_claims,
 )
-from cluster.causes.explainer import Causes, EventType, Explainer, StateListing, ViolationSubject
-from cluster.causes.gossip.state import check_gossip_is_traced, list_unavailable_state, reports_of
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
+from cluster.causes.gossip.updates import check_gossip_is_traced, list_unavailable_state
+from cluster.causes.pattern_events import EventType
 from cluster.causes.pattern_parser import WordReader, read_targets
-from cluster.causes.patterns import Pattern, find_hits, matching_turn
-from cluster.causes.questions import resolve_targets
+from cluster.causes.patterns import Pattern, find_hits, matching_turn, resolve_targets
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
 from cluster.commands.words import invalid_word
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.errors import UsageError

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.detector.claims import ArrivalStatistics, PhiReading
-from cluster.causes.gossip.state import updates_since_snapshot
+from cluster.causes.gossip.updates import updates_since_snapshot
 from cluster.causes.trace import RunTrace
 from cluster.core.detect.events import SubjectSnapshot
 from cluster.core.detect.phi import DETECTORS, phi_tenths

@@ -20,6 +20,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from cluster.causes.claim_builders import claim_of_turn
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.detector.state import detector_at, snapshot_claims
@@ -30,15 +31,10 @@ from cluster.causes.gossip.heartbeats import (
     process_state,
     trace_relay_path,
 )
-from cluster.causes.gossip.state import (
-    received_message_id,
-    reports_of,
-    settings_change_claims,
-    turns_of_process_back_from,
-)
-from cluster.causes.observations import claim_of_turn
+from cluster.causes.gossip.updates import settings_change_claims
 from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import received_message_id, reports_of, turns_of_process_back_from
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import Froze
 from cluster.core.types import NodeId

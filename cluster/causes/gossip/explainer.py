@@ -7,22 +7,16 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
-from cluster.causes.explainer import (
-    Causes,
-    EventType,
-    Explainer,
-    MessageKind,
-    Prominence,
-    StateListing,
-    ViolationSubject,
-)
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
 from cluster.causes.gossip.rendering import format_endpoint
 from cluster.causes.gossip.rumours import explain_infection, explain_rumour, matching_rumours, rumour_claims
-from cluster.causes.gossip.state import check_gossip_is_traced, endpoint_claim, endpoints_at, list_unavailable_state
+from cluster.causes.gossip.state import endpoint_claim, endpoints_at
+from cluster.causes.gossip.updates import check_gossip_is_traced, list_unavailable_state
 from cluster.causes.gossip.violations import explain_gossip_violation
+from cluster.causes.message_kinds import MessageKind, Prominence
+from cluster.causes.pattern_events import EventType
 from cluster.causes.pattern_parser import WordReader, read_targets
-from cluster.causes.patterns import Pattern
-from cluster.causes.questions import resolve_targets
+from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_invariants import GOSSIP_INVARIANTS

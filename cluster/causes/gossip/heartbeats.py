@@ -14,9 +14,10 @@ from collections.abc import Iterator
 from cluster.causes.claims import Claim
 from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatReceived, HeartbeatSpread
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import endpoints_at, received_message_id, reports_of, turns_of_process_back_from
+from cluster.causes.gossip.state import endpoints_at
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import received_message_id, reports_of, turns_of_process_back_from
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_trace import GossipUpdate
 from cluster.telemetry.turns import Turn

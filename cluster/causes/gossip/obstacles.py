@@ -12,9 +12,9 @@ from collections.abc import Callable, Collection, Sequence
 from operator import attrgetter
 from typing import Final
 
+from cluster.causes.claim_builders import summarize_message
 from cluster.causes.claims import Claim, MessagePending
 from cluster.causes.gossip.claims import GossipLost
-from cluster.causes.observations import summarize_message
 from cluster.causes.silence import classify_undelivered, faults_on, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number

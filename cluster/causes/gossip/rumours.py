@@ -16,15 +16,10 @@ from msgspec.structs import replace
 from cluster.causes.claims import Claim
 from cluster.causes.gossip.claims import RumourArrival, RumourLearned, RumourRelayed, RumourSpread, RumourStarted
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import (
-    received_message_id,
-    reports_of,
-    settings_change_claims,
-    turns_back_to_start,
-    turns_of_process_back_from,
-)
+from cluster.causes.gossip.updates import settings_change_claims
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import received_message_id, reports_of, turns_back_to_start, turns_of_process_back_from
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn

@@ -19,9 +19,10 @@ from cluster.causes.explainer import ViolationSubject
 from cluster.causes.gossip.claims import DeletionSkipped, EndpointView, GenerationStarted, KeyChanged, KeyState
 from cluster.causes.gossip.heartbeats import explain_missing_heartbeat, new_heartbeat_in
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import endpoint_claim, endpoints_at, received_message_id, reports_of
+from cluster.causes.gossip.state import endpoint_claim, endpoints_at
 from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import received_message_id, reports_of
 from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_invariants import DELETED_KEYS, MONOTONIC_VERSIONS

@@ -20,7 +20,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.explainer import MessageKind
+from cluster.causes.message_kinds import MessageKind
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.participants import OTHER_PARTICIPANTS
 from cluster.causes.step_times import StepTimes

@@ -21,11 +21,13 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim, Handled, MessageSummary, Witnessed
 from cluster.causes.descriptions import format_seconds
-from cluster.causes.explainer import Causes, EventType, Explainer, ProtocolSet, StateListing, ViolationSubject
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
 from cluster.causes.own.rendering import leadership_of
 from cluster.causes.participants import is_node
+from cluster.causes.pattern_events import EventType
 from cluster.causes.patterns import Pattern
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import FaultBegan
@@ -194,6 +196,6 @@ class ObservedProtocols(ProtocolSet):
         self.explainer = ObservedExplainer()
         super().__init__(self.explainer)
 
-    def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
+    def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.is_routine and (lost is None or lost.cause != "dropped")

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from cluster.causes.claim_builders import describe_handled, gap_claim
 from cluster.causes.claims import Claim, MessageInput
 from cluster.causes.explainer import Causes
-from cluster.causes.observations import describe_handled, gap_claim
-from cluster.causes.raft.claims import TimerExpiredBefore, TimerReset, VoteReceived
+from cluster.causes.raft.election_claims import TimerExpiredBefore, TimerReset, VoteReceived
 from cluster.causes.raft.observations import effects_of, is_election_timeout
 from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
 from cluster.causes.trace import Gap, RunTrace

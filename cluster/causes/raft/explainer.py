@@ -12,13 +12,13 @@ from typing import ClassVar, cast
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
-from cluster.causes.patterns import Pattern
-from cluster.causes.questions import resolve_targets
+from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.causes.raft.claims import NonVoter
 from cluster.causes.raft.commitment import explain_commit
+from cluster.causes.raft.configurations import configuration_reports
 from cluster.causes.raft.elections import explain_role_change, find_raft_decision
-from cluster.causes.raft.entries import configuration_reports, first_step_with_entry
+from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
 from cluster.causes.raft.observations import carried_entry_range, node_status, refine_handled, summarize_raft_message

@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.raft.claims import EntrySource
+from cluster.causes.raft.entry_claims import EntrySource
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries
 from cluster.core.raft.ready import MembershipChanged, SnapshotInstalled

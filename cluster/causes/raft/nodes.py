@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from cluster.causes.claim_builders import claim_of_external_event, claim_of_turn
 from cluster.causes.claims import Claim, ClientRequested
 from cluster.causes.explainer import ViolationSubject
-from cluster.causes.observations import claim_of_external_event, claim_of_turn
-from cluster.causes.questions import resolve_targets
+from cluster.causes.patterns import resolve_targets
 from cluster.causes.raft.observations import node_status, operation_of, requests_of, summarize_operation
 from cluster.causes.raft.silence import explain_silent_peers
 from cluster.causes.reasons import shorten_chain

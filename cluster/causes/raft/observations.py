@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from cluster.causes.claim_builders import gap_claim
 from cluster.causes.claims import (
     ClientInput,
     Handled,
@@ -16,7 +17,6 @@ from cluster.causes.claims import (
     TimerInput,
     TraceIncomplete,
 )
-from cluster.causes.observations import gap_claim
 from cluster.causes.raft.claims import NodeStatus, RaftEffects, RaftMessageSummary, RaftTimerInput, RoleChange, VoteCast
 from cluster.causes.trace import RunTrace
 from cluster.core.effects import FromClient, FromClients

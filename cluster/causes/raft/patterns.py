@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.explainer import ArgumentType, EventType, MessageKind, Prominence
+from cluster.causes.message_kinds import MessageKind, Prominence
+from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.patterns import Pattern
 from cluster.causes.raft.observations import operation_of, requests_of
 from cluster.core.kv.ops import Cas, Get, Put
@@ -99,11 +100,11 @@ RAFT_MESSAGES: Final = (
     MessageKind(VOTE_RESPONSE, alias="MsgVoteResp", is_response=True, awaited_by="candidate"),
     MessageKind(PRE_VOTE, alias="MsgPreVote"),
     MessageKind(PRE_VOTE_RESPONSE, alias="MsgPreVoteResp", is_response=True, awaited_by="precandidate"),
-    MessageKind(APPEND, Prominence.ROUTINE, alias="MsgApp"),
-    MessageKind(APPEND_RESPONSE, Prominence.ROUTINE, alias="MsgAppResp", is_response=True),
-    MessageKind(HEARTBEAT, Prominence.PERIODIC, alias="MsgHeartbeat"),
-    MessageKind(HEARTBEAT_RESPONSE, Prominence.PERIODIC, alias="MsgHeartbeatResp", is_response=True),
-    MessageKind(SNAPSHOT, Prominence.ROUTINE, alias="MsgSnap"),
-    MessageKind(SNAPSHOT_RESPONSE, Prominence.ROUTINE, is_response=True),
+    MessageKind(APPEND, Prominence.COLLAPSED, alias="MsgApp"),
+    MessageKind(APPEND_RESPONSE, Prominence.COLLAPSED, alias="MsgAppResp", is_response=True),
+    MessageKind(HEARTBEAT, Prominence.COUNTED, alias="MsgHeartbeat"),
+    MessageKind(HEARTBEAT_RESPONSE, Prominence.COUNTED, alias="MsgHeartbeatResp", is_response=True),
+    MessageKind(SNAPSHOT, Prominence.COLLAPSED, alias="MsgSnap"),
+    MessageKind(SNAPSHOT_RESPONSE, Prominence.COLLAPSED, is_response=True),
     MessageKind(TIMEOUT_NOW, alias="MsgTimeoutNow"),
 )

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.observations import gap_claim
+from cluster.causes.claim_builders import gap_claim
 from cluster.causes.raft.descriptions import describe_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.rendering import render

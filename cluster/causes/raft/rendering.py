@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.raft import claims
-from cluster.causes.raft.claims import EntrySource, Obstacle, Rejection, Removal
+from cluster.causes.raft import claims, election_claims, entry_claims
+from cluster.causes.raft.entry_claims import EntrySource, Obstacle, Rejection, Removal
 from cluster.causes.rendering import (
     GAP_PERIOD_TEXTS,
     describe_losses,
@@ -148,7 +148,7 @@ def _node_status(claim: claims.NodeStatus) -> str:
 
 
 @render.register
-def _peer_silent(claim: claims.PeerSilent) -> str:
+def _peer_silent(claim: election_claims.PeerSilent) -> str:
     parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
     parts += [describe_losses(losses, "between them") for losses in claim.losses]
     if claim.pending:
@@ -157,7 +157,7 @@ def _peer_silent(claim: claims.PeerSilent) -> str:
 
 
 @render.register
-def _vote_received(claim: claims.VoteReceived) -> str:
+def _vote_received(claim: election_claims.VoteReceived) -> str:
     if claim.duplicate_of is None:
         return describe_reception(claim.message)
     original = f"m{claim.duplicate_of}" if claim.duplicate_of else "an earlier vote"
@@ -165,7 +165,7 @@ def _vote_received(claim: claims.VoteReceived) -> str:
 
 
 @render.register
-def _vote_rejected(claim: claims.VoteRejected) -> str:
+def _vote_rejected(claim: election_claims.VoteRejected) -> str:
     request = "pre-vote" if claim.pre else "vote request"
     return (
         f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_describe_vote_reason(claim.cause)}"
@@ -173,13 +173,13 @@ def _vote_rejected(claim: claims.VoteRejected) -> str:
 
 
 @render.register
-def _timer_reset(claim: claims.TimerReset) -> str:
+def _timer_reset(claim: election_claims.TimerReset) -> str:
     reset = f"{claim.cause.node} resets its election timer (expires {claim.waited_us // MS} ms later)"
     return f"{reset}: {render(claim.cause)}"
 
 
 @render.register
-def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
+def _timer_expired_before(claim: election_claims.TimerExpiredBefore) -> str:
     times = "once" if claim.count == 1 else f"{claim.count} times in a row"
     return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
 
@@ -188,7 +188,7 @@ def _format_entry(index: int, term: int) -> str:
     return f"entry {index} (term {term})" if term else f"entry {index}"
 
 
-def _describe_voter_set(voters: claims.VoterSet) -> str:
+def _describe_voter_set(voters: entry_claims.VoterSet) -> str:
     names = f" ({', '.join(voters.synced)})" if voters.synced else ""
     unknown = f", unknown for {', '.join(voters.unknown)}" if voters.unknown else ""
     return (
@@ -196,7 +196,7 @@ def _describe_voter_set(voters: claims.VoterSet) -> str:
     )
 
 
-def _describe_quorum(quorum: claims.Quorum | None) -> str:
+def _describe_quorum(quorum: entry_claims.Quorum | None) -> str:
     if quorum is None:
         return "the trace does not show which voters had the entry"
     if len(quorum.sets) == 1:
@@ -209,7 +209,7 @@ def _describe_quorum(quorum: claims.Quorum | None) -> str:
 
 
 @render.register
-def _entry_committed(claim: claims.EntryCommitted) -> str:
+def _entry_committed(claim: entry_claims.EntryCommitted) -> str:
     unsafe = " WITHOUT A QUORUM" if claim.quorum is not None and claim.quorum.missed else ""
     return (
         f"leader {claim.node} commits {_format_entry(claim.index, claim.term)}{unsafe}: "
@@ -218,7 +218,7 @@ def _entry_committed(claim: claims.EntryCommitted) -> str:
 
 
 @render.register
-def _commit_learned(claim: claims.CommitLearned) -> str:
+def _commit_learned(claim: entry_claims.CommitLearned) -> str:
     entry = _format_entry(claim.index, claim.term)
     if claim.source is EntrySource.DISK:
         return f"{entry} is committed at {claim.node}, which starts from a snapshot containing the entry"
@@ -228,13 +228,13 @@ def _commit_learned(claim: claims.CommitLearned) -> str:
 
 
 @render.register
-def _commit_not_traced(claim: claims.CommitNotTraced) -> str:
+def _commit_not_traced(claim: entry_claims.CommitNotTraced) -> str:
     entry = _format_entry(claim.index, claim.term)
     return f"{entry} was committed at {claim.node} {GAP_PERIOD_TEXTS[claim.cause]}, so the trace does not show how"
 
 
 @render.register
-def _entry_not_committed(claim: claims.EntryNotCommitted) -> str:
+def _entry_not_committed(claim: entry_claims.EntryNotCommitted) -> str:
     text = (
         f"{_format_entry(claim.index, claim.term)} is not committed at {claim.node}: {_describe_quorum(claim.quorum)}"
     )
@@ -244,18 +244,18 @@ def _entry_not_committed(claim: claims.EntryNotCommitted) -> str:
 
 
 @render.register
-def _entry_removed(claim: claims.EntryRemoved) -> str:
+def _entry_removed(claim: entry_claims.EntryRemoved) -> str:
     removal = _REMOVAL_TEXTS[claim.removal].format(entry=_format_entry(claim.index, claim.term))
     return f"{claim.node} {removal}: {'' if claim.quorum is None else 'it had been '}{_describe_quorum(claim.quorum)}"
 
 
 @render.register
-def _entry_appended(claim: claims.EntryAppended) -> str:
+def _entry_appended(claim: entry_claims.EntryAppended) -> str:
     return f"{claim.node} {_SOURCE_TEXTS[claim.source].format(entry=_format_entry(claim.index, claim.term))}"
 
 
 @render.register
-def _entry_replicated(claim: claims.EntryReplicated) -> str:
+def _entry_replicated(claim: entry_claims.EntryReplicated) -> str:
     synced = (
         f"has not synced it by step {claim.until}"
         if claim.synced_step is None
@@ -265,13 +265,13 @@ def _entry_replicated(claim: claims.EntryReplicated) -> str:
 
 
 @render.register
-def _entry_rejected(claim: claims.EntryRejected) -> str:
+def _entry_rejected(claim: entry_claims.EntryRejected) -> str:
     reason = _REJECTION_TEXTS[claim.rejection].format(prev_index=claim.prev_index)
     return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {reason}"
 
 
 @render.register
-def _entry_lost(claim: claims.EntryLost) -> str:
+def _entry_lost(claim: entry_claims.EntryLost) -> str:
     first, *others = claim.losses.messages
     messages = f"m{first} and {len(others)} more" if others else f"m{first}"
     cause = format_loss_cause(claim.losses.cause, claim.losses.fault)

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from cluster.causes.claim_builders import claim_of_turn, gap_claim
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
-from cluster.causes.observations import claim_of_turn, gap_claim
-from cluster.causes.raft.claims import PeerSilent
+from cluster.causes.raft.election_claims import PeerSilent
 from cluster.causes.raft.observations import effects_of
 from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace, TracedMessage

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from cluster.causes.claim_builders import claim_of_turn, gap_claim
 from cluster.causes.claims import Claim
-from cluster.causes.observations import claim_of_turn, gap_claim
-from cluster.causes.raft.claims import VoteRejected
+from cluster.causes.raft.election_claims import VoteRejected
 from cluster.causes.trace import Gap, RunTrace
 from cluster.core.raft.ready import VoteDecided
 from cluster.core.raft.reasons import VoteRule

@@ -17,7 +17,7 @@ from cluster.causes.gossip import claims as gossip_claims
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import event_types
 from cluster.causes.questions import claims_at_step, writes_submitted_at
-from cluster.causes.raft import claims as raft_claims
+from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
@@ -251,19 +251,19 @@ def situations_of(claim, step, facts):
         yield from quorum_situations(claim, step, facts.truth)
     yield from gossip_situations(claim)
     match claim:
-        case raft_claims.EntryRejected():
+        case entry_claims.EntryRejected():
             yield f"append rejected: {claim.rejection}"
-        case raft_claims.VoteReceived() if claim.duplicate_of is not None:
+        case election_claims.VoteReceived() if claim.duplicate_of is not None:
             yield "duplicate vote"
         case claims.Handled(input=claims.MessageInput(duplicate_of=original)) if original:
             yield "duplicate message"
-        case raft_claims.CommitLearned():
+        case entry_claims.CommitLearned():
             yield f"commit learned from {claim.source}"
-        case raft_claims.EntryRemoved():
+        case entry_claims.EntryRemoved():
             yield f"entry removed: {claim.removal}"
-        case raft_claims.EntryNotCommitted() if claim.obstacle is not None:
+        case entry_claims.EntryNotCommitted() if claim.obstacle is not None:
             yield f"quorum but no commit: {claim.obstacle}"
-        case claims.TraceIncomplete() | raft_claims.CommitNotTraced():
+        case claims.TraceIncomplete() | entry_claims.CommitNotTraced():
             yield f"gap: {claim.cause}"
 
 
@@ -285,7 +285,7 @@ def quorum_situations(claim, step, truth):
         yield "joint configuration"
     if any(each.unknown for each in quorum.sets):
         yield "voter unknown"
-    if isinstance(claim, raft_claims.EntryCommitted):
+    if isinstance(claim, entry_claims.EntryCommitted):
         if quorum.missed:
             require(truth.setup.mistakes, f"a correct commit is accused: {claim}")
             yield "commit without a quorum"
@@ -309,9 +309,9 @@ def check_verdict(asked, answer, step, facts):
     turns = facts.truth.turns_until(asked.pattern.at_nodes[0], step)
     index = int(asked.pattern.value)
     if any(turn.after.commit >= index for turn in turns):
-        expected = raft_claims.EntryCommitted | raft_claims.CommitLearned
+        expected = entry_claims.EntryCommitted | entry_claims.CommitLearned
     else:
-        expected = raft_claims.EntryNotCommitted if turns[-1].after.last_index >= index else raft_claims.EntryRemoved
+        expected = entry_claims.EntryNotCommitted if turns[-1].after.last_index >= index else entry_claims.EntryRemoved
     require(facts.has_gap() or isinstance(answer[0], expected), f"the answer should begin with {expected}")
 
 

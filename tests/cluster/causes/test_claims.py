@@ -15,8 +15,7 @@ from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.patterns import MESSAGE, ROLE_OR_LEADER_CHANGE, event_types
-from cluster.causes.raft import claims as raft_claims
-from cluster.causes.raft import commitment, entries
+from cluster.causes.raft import commitment, entries, entry_claims
 from cluster.causes.reasons import render_reasons
 from cluster.core.detect.phi import DETECTORS
 from cluster.sim.setup import Setup
@@ -243,7 +242,10 @@ def test_false_value_in_each_field_is_caught(sample, kind):
 @pytest.mark.exhaustive
 def test_every_false_quorum_count_is_caught(sample):
     planted = []
-    for claim, facts in [*sample.examples[raft_claims.EntryCommitted], *sample.examples[raft_claims.EntryNotCommitted]]:
+    for claim, facts in [
+        *sample.examples[entry_claims.EntryCommitted],
+        *sample.examples[entry_claims.EntryNotCommitted],
+    ]:
         if claim.quorum is not None:
             first, *others = claim.quorum.sets
             for voter in set(first.voters) - set(first.unknown):
@@ -266,7 +268,7 @@ def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
 @pytest.mark.exhaustive
 def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
     def accepted(trace, turn, index, term):
-        return raft_claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)
+        return entry_claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)
 
     monkeypatch.setattr(commitment, "_describe_rejection", accepted)
     with pytest.raises(FalseClaim, match="did not accept"):

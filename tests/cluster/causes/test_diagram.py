@@ -5,20 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.causes.diagram import (
-    FAN,
-    FAULT,
-    FOLD,
-    GATHER,
-    LOSS,
-    MESSAGE,
-    NOTE,
-    Diagram,
-    DiagramRow,
-    build_rows,
-    count_messages,
-    rows_between,
-)
+from cluster.causes.diagram import Diagram, build_rows
+from cluster.causes.diagram_rows import FAN, FAULT, FOLD, GATHER, LOSS, MESSAGE, NOTE, DiagramRow, count_messages
+from cluster.causes.folding import rows_between
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup

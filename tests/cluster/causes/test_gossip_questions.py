@@ -13,7 +13,7 @@ from cluster.causes import claims
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from cluster.causes.detector import claims as detector_claims
 from cluster.causes.gossip import claims as gossip_claims
-from cluster.causes.gossip.state import check_gossip_is_traced
+from cluster.causes.gossip.updates import check_gossip_is_traced
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.trace import RunTrace

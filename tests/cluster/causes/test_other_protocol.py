@@ -11,8 +11,11 @@ import pytest
 from cluster.causes import claims
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import build_rows
-from cluster.causes.explainer import Causes, EventType, Explainer, MessageKind, ProtocolSet, StateListing
+from cluster.causes.explainer import Causes, Explainer, StateListing
+from cluster.causes.message_kinds import MessageKind
+from cluster.causes.pattern_events import EventType
 from cluster.causes.patterns import find_hits
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.effects import FromPeer

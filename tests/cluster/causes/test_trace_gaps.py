@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.causes import claims
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.raft import claims as raft_claims
+from cluster.causes.raft import entry_claims
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.trace import Gap
 from cluster.core.raft.ready import MembershipChanged
@@ -77,7 +77,7 @@ def mid_run():
 @pytest.mark.parametrize("node", CALM.members)
 def test_commit_before_tracing_began_is_not_explained(mid_run, node):
     (claim,) = mid_run.ask(f"why commit {mid_run.commit_at(500)} of {node}")
-    assert (type(claim), claim.node, claim.cause) == (raft_claims.CommitNotTraced, node, GapCause.BEFORE_TRACE)
+    assert (type(claim), claim.node, claim.cause) == (entry_claims.CommitNotTraced, node, GapCause.BEFORE_TRACE)
 
 
 def test_voters_from_before_tracing_come_from_the_lab_events(mid_run):
@@ -116,7 +116,7 @@ def test_start_from_an_earlier_data_directory_is_a_gap():
         "n1", encode_turn_reports([capture_turn(START_US + 5, 5, START, tuple(map(state.get, FIELDS)))])
     )
     learned, *_, gap = recording.ask("why commit 30 of n1")
-    assert (learned.source, learned.term, gap.cause) == (raft_claims.EntrySource.DISK, 0, GapCause.BEFORE_TRACE)
+    assert (learned.source, learned.term, gap.cause) == (entry_claims.EntrySource.DISK, 0, GapCause.BEFORE_TRACE)
     uncommitted, gap = recording.ask("why commit 45 of n1")
     assert (uncommitted.term, uncommitted.quorum, gap.cause) == (3, None, GapCause.BEFORE_TRACE)
 
@@ -127,7 +127,7 @@ def test_dropped_reports_are_not_attributed_to_the_next_turn():
     recording.report(1_200, 2_000, missed=7)
     for node in CALM.members:
         claim = recording.ask(f"why commit {recording.commit_at(1_000)} of {node}")[0]
-        assert (type(claim), claim.cause) == (raft_claims.CommitNotTraced, GapCause.DROPPED)
+        assert (type(claim), claim.cause) == (entry_claims.CommitNotTraced, GapCause.DROPPED)
         assert recording.run.trace.int_value(node, "commit", recording.run.steps_available) == recording.real.int_value(
             node, "commit", 2_000
         )
@@ -160,7 +160,7 @@ def test_tracing_turned_off_and_on_again_leaves_a_gap():
     recording.start_tracing(1_200)
     recording.report(1_200, 2_000)
     claim = recording.ask(f"why commit {recording.commit_at(1_000)}")[0]
-    assert (type(claim), claim.cause) == (raft_claims.CommitNotTraced, GapCause.TRACING_OFF)
+    assert (type(claim), claim.cause) == (entry_claims.CommitNotTraced, GapCause.TRACING_OFF)
     assert recording.run.trace.gap_at(recording.leader, recording.run.steps_available) is None
 
 

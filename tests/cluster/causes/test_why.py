@@ -8,8 +8,9 @@ import pytest
 from cluster.causes import claims
 from cluster.causes.debug_commands import parse_command
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.questions import explain_newest_match, writes_submitted_at
+from cluster.causes.questions import writes_submitted_at
 from cluster.causes.raft import claims as raft_claims
+from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.commitment import explain_commit
 from cluster.causes.raft.entries import entries_held_at
 from cluster.causes.raft.log_replay import LogReplay
@@ -20,6 +21,7 @@ from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_step
+from cluster.causes.why_pattern import explain_newest_match
 from cluster.core.raft.ready import MembershipChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -68,11 +70,11 @@ def test_election_is_explained_by_votes_timer_and_partition():
     answer = explain_step(trace, second.step)
     assert [type(claim) for claim in answer] == [
         claims.Handled,
-        raft_claims.VoteReceived,
+        election_claims.VoteReceived,
         claims.Handled,
-        raft_claims.VoteReceived,
+        election_claims.VoteReceived,
         claims.Handled,
-        raft_claims.TimerReset,
+        election_claims.TimerReset,
         claims.TrafficLost,
         claims.FaultStarted,
     ]
@@ -88,7 +90,7 @@ def test_duplicate_votes_are_marked():
     trace, _ = traced_run(Setup(seed=110, steps=6_000))
     votes = [
         claim
-        for claim in of_type(explain_step(trace, 4_981), raft_claims.VoteReceived)
+        for claim in of_type(explain_step(trace, 4_981), election_claims.VoteReceived)
         if claim.message.kind == VOTE_RESPONSE
     ]
     assert [(vote.message.sender, vote.message.id, vote.duplicate_of) for vote in votes] == [
@@ -120,7 +122,7 @@ def test_unrecorded_loss_is_not_claimed():
     for record in sorted([*whole.turns, *whole.events], key=lambda record: record.step):
         trace.add(record)
     answer = explain_step(trace, election_wins(trace)[1].step)
-    assert of_type(answer, raft_claims.TimerReset)
+    assert of_type(answer, election_claims.TimerReset)
     assert not of_type(answer, claims.TrafficLost | claims.FaultStarted)
 
 
@@ -138,7 +140,7 @@ def test_step_down_lists_the_silent_peers():
     trace, _ = traced_run(PARTITIONED)
     answer = explain_step(trace, first_step_down(trace).step)
     assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(trace)[0].node, RoleEvent.QUORUM_LOST)
-    silent = of_type(answer, raft_claims.PeerSilent)
+    silent = of_type(answer, election_claims.PeerSilent)
     assert [[(losses.cause, losses.fault) for losses in claim.losses] for claim in silent] == [[("cut", 1)]] * 3
 
 
@@ -146,7 +148,7 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     trace, _ = traced_run(Setup(seed=22, steps=7_000))
     first, second = election_wins(trace)
     answer = explain_step(trace, second.step)
-    (reset,) = of_type(answer, raft_claims.TimerReset)
+    (reset,) = of_type(answer, election_claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
         claim.step
@@ -161,7 +163,7 @@ def test_clock_jump_is_named_when_no_message_was_lost():
     trace, _ = with_schedule("at 1 skew leader +900ms for 1s")
     answer = explain_step(trace, first_step_down(trace).step)
     assert [claim.fault for claim in of_type(answer, claims.FaultStarted)] == [1]
-    assert not any(claim.losses for claim in of_type(answer, raft_claims.PeerSilent))
+    assert not any(claim.losses for claim in of_type(answer, election_claims.PeerSilent))
 
 
 def test_leadership_transfer_ends_with_the_command():
@@ -179,7 +181,7 @@ def test_repeated_timeouts_are_counted():
         if turn.input_kind == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
     ]
     answer = explain_step(trace, asks[3].step)
-    assert answer[1] == raft_claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
+    assert answer[1] == election_claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
 
 
@@ -214,25 +216,25 @@ def test_entry_behind_a_partition_lists_each_follower():
         render(answer[0])
         == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
     )
-    assert answer[1].source is raft_claims.EntrySource.PROPOSAL
-    assert [claim.node for claim in of_type(answer, raft_claims.EntryReplicated) if claim.synced_step] == ["n2"]
-    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, raft_claims.EntryLost)] == [
+    assert answer[1].source is entry_claims.EntrySource.PROPOSAL
+    assert [claim.node for claim in of_type(answer, entry_claims.EntryReplicated) if claim.synced_step] == ["n2"]
+    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, entry_claims.EntryLost)] == [
         ("n3", 1),
         ("n4", 1),
         ("n5", 1),
     ]
     later = explain_commit(trace, old, index, course.world.steps)
-    assert (type(later[0]), later[0].term) == (raft_claims.CommitLearned, 2)
-    (removed,) = of_type(later, raft_claims.EntryRemoved)
-    assert (removed.term, removed.removal, counts(removed)) == (1, raft_claims.Removal.TRUNCATED, [(2, 5, 3)])
+    assert (type(later[0]), later[0].term) == (entry_claims.CommitLearned, 2)
+    (removed,) = of_type(later, entry_claims.EntryRemoved)
+    assert (removed.term, removed.removal, counts(removed)) == (1, entry_claims.Removal.TRUNCATED, [(2, 5, 3)])
 
 
 def test_rejected_append_is_not_reported_as_replicated():
     trace, _ = traced_run(Setup(seed=109, steps=6_000))
     answer = explain_commit(trace, "n4", 10, 1_754)
-    assert not of_type(answer, raft_claims.EntryReplicated)
-    (rejected,) = of_type(answer, raft_claims.EntryRejected)
-    assert rejected == raft_claims.EntryRejected(1_538, "n5", 10, 1, 1_576, raft_claims.Rejection.MISSING_ENTRY, 9)
+    assert not of_type(answer, entry_claims.EntryReplicated)
+    (rejected,) = of_type(answer, entry_claims.EntryRejected)
+    assert rejected == entry_claims.EntryRejected(1_538, "n5", 10, 1, 1_576, entry_claims.Rejection.MISSING_ENTRY, 9)
     assert render(rejected) == "n5 rejects entry 10 in m1576: it lacks entry 9"
 
 
@@ -267,7 +269,7 @@ def test_commit_is_counted_in_the_configuration_of_its_time():
     trace, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
     paused = next(one.step for one in trace.events if getattr(one.event, "state", "") == "paused")
     answer = explain_commit(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
-    (committed,) = of_type(answer, raft_claims.EntryCommitted)
+    (committed,) = of_type(answer, entry_claims.EntryCommitted)
     shrunk = trace.index(LogReplay).reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
     assert [each.voters for each in committed.quorum.sets] == [PARTITIONED.members]
@@ -279,7 +281,7 @@ def test_commit_without_a_quorum_is_flagged():
         Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
     )
     answers = [explain_commit(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
-    unsafe = [claim for claim in of_type(answers, raft_claims.EntryCommitted) if claim.quorum.missed]
+    unsafe = [claim for claim in of_type(answers, entry_claims.EntryCommitted) if claim.quorum.missed]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)
 
@@ -312,8 +314,8 @@ def test_status_of_an_isolated_leader_lists_the_silent_peers():
     cut = next(one.step for one in trace.events if one.event.at_us == 10**6)
     answer = describe_nodes(trace, [first], first_step_down(trace).step - 1)
     assert (answer[0].node, answer[0].role, answer[0].term) == (first, "leader", 1)
-    assert len(of_type(answer, raft_claims.PeerSilent)) == 3
-    assert not of_type(describe_nodes(trace, [first], cut), raft_claims.PeerSilent)
+    assert len(of_type(answer, election_claims.PeerSilent)) == 3
+    assert not of_type(describe_nodes(trace, [first], cut), election_claims.PeerSilent)
 
 
 @pytest.mark.parametrize("seed", range(8))

@@ -7,7 +7,8 @@ from itertools import pairwise
 
 from cluster.causes import claims
 from cluster.causes.raft import claims as raft_claims
-from cluster.causes.raft.claims import EntrySource, Obstacle, Rejection, Removal
+from cluster.causes.raft import election_claims, entry_claims
+from cluster.causes.raft.entry_claims import EntrySource, Obstacle, Rejection, Removal
 from cluster.core.effects import FromClient, FromClients, FromPeer, Met, Order, Retune
 from cluster.core.kv.ops import InSession
 from cluster.core.raft.messages import (
@@ -200,7 +201,7 @@ def verify_traffic_pending(claim, facts):
         require(message.is_pending_after(claim.step), f"m{number} was not in flight")
 
 
-@verifies(raft_claims.PeerSilent)
+@verifies(election_claims.PeerSilent)
 def verify_peer_silent(claim, facts):
     truth = facts.truth
     earlier = truth.turns_until(claim.node, claim.until)
@@ -426,7 +427,7 @@ def verify_client_requested(claim, facts):
 # ---- elections -------------------------------------------------------------------------------------------------------
 
 
-@verifies(raft_claims.VoteReceived)
+@verifies(election_claims.VoteReceived)
 def verify_vote_received(claim, facts):
     voter = claim.message.sender
 
@@ -449,7 +450,7 @@ def verify_vote_received(claim, facts):
     require_any(facts.truth.turns_at(claim.message.receiver, claim.step), check)
 
 
-@verifies(raft_claims.VoteRejected)
+@verifies(election_claims.VoteRejected)
 def verify_vote_rejected(claim, facts):
     def check(turn):
         request = check_received(claim.message, claim.candidate, turn, facts).payload
@@ -468,7 +469,7 @@ def timer_changes(facts, node):
     return [turn for turn in facts.truth.turns[node] if turn.before.election_due_us != turn.after.election_due_us]
 
 
-@verifies(raft_claims.TimerReset)
+@verifies(election_claims.TimerReset)
 def verify_timer_reset(claim, facts):
     require_equal(claim.step, claim.cause.step, "the step of the cause")
     changes = timer_changes(facts, claim.cause.node)
@@ -482,7 +483,7 @@ def verify_timer_reset(claim, facts):
     require_any([pair for pair in pairwise(changes) if pair[0].step == claim.step], check)
 
 
-@verifies(raft_claims.TimerExpiredBefore)
+@verifies(election_claims.TimerExpiredBefore)
 def verify_timer_expired_before(claim, facts):
     changes = timer_changes(facts, claim.node)
     first = next(
@@ -553,7 +554,7 @@ def check_commit_rose(claim, turn, facts):
     return check_entry(claim, turn.after, facts)
 
 
-@verifies(raft_claims.EntryCommitted)
+@verifies(entry_claims.EntryCommitted)
 def verify_entry_committed(claim, facts):
     def check(turn):
         term = check_commit_rose(claim, turn, facts)
@@ -572,7 +573,7 @@ def source_of(turn):
     return EntrySource.LEADER if from_leader else EntrySource.PROPOSAL
 
 
-@verifies(raft_claims.CommitLearned)
+@verifies(entry_claims.CommitLearned)
 def verify_commit_learned(claim, facts):
     def check(turn):
         if turn.is_start:  # the previous process may have had the same commit index
@@ -587,7 +588,7 @@ def verify_commit_learned(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
 
 
-@verifies(raft_claims.CommitNotTraced)
+@verifies(entry_claims.CommitNotTraced)
 def verify_commit_not_traced(claim, facts):
     truth = facts.truth
     gap = next(
@@ -601,7 +602,7 @@ def verify_commit_not_traced(claim, facts):
     )
 
 
-@verifies(raft_claims.EntryNotCommitted)
+@verifies(entry_claims.EntryNotCommitted)
 def verify_entry_not_committed(claim, facts):
     state = facts.truth.state(claim.node, claim.step)
     term = check_entry(claim, state, facts)
@@ -619,7 +620,7 @@ def verify_entry_not_committed(claim, facts):
     require(applies[claim.obstacle], "that is not the obstacle")
 
 
-@verifies(raft_claims.EntryRemoved)
+@verifies(entry_claims.EntryRemoved)
 def verify_entry_removed(claim, facts):
     def check(turn):
         term = check_entry(claim, turn.before, facts)
@@ -636,7 +637,7 @@ def verify_entry_removed(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
 
 
-@verifies(raft_claims.EntryAppended)
+@verifies(entry_claims.EntryAppended)
 def verify_entry_appended(claim, facts):
     def check(turn):
         require(
@@ -667,7 +668,7 @@ def reception_of_entry(claim, facts):
     return message.received, replies[0]
 
 
-@verifies(raft_claims.EntryReplicated)
+@verifies(entry_claims.EntryReplicated)
 def verify_entry_replicated(claim, facts):
     truth = facts.truth
     turn, reply = reception_of_entry(claim, facts)
@@ -681,7 +682,7 @@ def verify_entry_replicated(claim, facts):
     )
 
 
-@verifies(raft_claims.EntryRejected)
+@verifies(entry_claims.EntryRejected)
 def verify_entry_rejected(claim, facts):
     turn, reply = reception_of_entry(claim, facts)
     append = turn.input.message
@@ -696,7 +697,7 @@ def verify_entry_rejected(claim, facts):
     require(applies[claim.rejection], "that was not the reason")
 
 
-@verifies(raft_claims.EntryLost)
+@verifies(entry_claims.EntryLost)
 def verify_entry_lost(claim, facts):
     messages = check_losses(claim.losses, facts)
     require_equal(claim.step, min(message.lost_step for message in messages), "the step of the first loss")

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from cluster.causes import claims
 from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.diagram import FAN, FAULT, FOLD, LOSS, MESSAGE, build_rows
+from cluster.causes.diagram import build_rows
+from cluster.causes.diagram_rows import FAN, FAULT, FOLD, LOSS, MESSAGE
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e

@@ -23,7 +23,7 @@ from cluster.causes.claims import (
     MessageSummary,
     TraceIncomplete,
 )
-from cluster.causes.explainer import ProtocolSet
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import Gap, RunTrace
 from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, Retune
 from cluster.core.raft.ready import Froze, Persisted, Tick

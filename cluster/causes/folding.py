@@ -1,0 +1,120 @@
+"""Shortens the sequence diagram by collapsing consecutive unimportant rows into one summary row, a *fold*.
+
+For example, 40 heartbeats between two elections become one row that shows only their count.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from copy import copy
+
+from cluster.causes.diagram_rows import FOLD, LOSS, ROW_SPAN_MAX_US, DiagramRow
+from cluster.core.types import Micros
+
+FOLD_MESSAGES_MIN = 3  # the minimum number of messages in a fold, not counting background messages
+
+
+def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) -> list[DiagramRow]:
+    """Return the rows for steps `first_step` to `last_step`. A fold that crosses a boundary is trimmed to the range."""
+    found: list[DiagramRow] = []
+    for row in rows:
+        contained = row.folded_rows or (row,)
+        inside = [inner for inner in contained if inner.last_step >= first_step and inner.step <= last_step]
+        if len(inside) == len(contained):
+            found.append(row)
+            continue
+        folds = FoldBuilder()
+        for inner in inside:
+            folds.add(inner)
+        found += folds.preview()
+    return found
+
+
+class FoldBuilder:
+    """Receives rows in order, and replaces each run of collapsible rows with a fold."""
+
+    def __init__(self) -> None:
+        self._output: list[DiagramRow] = []
+        self._pending = _PendingFold()
+        self._previous_row_us: Micros = 0
+
+    def add(self, row: DiagramRow) -> None:
+        """Add the next row, which must not change any more."""
+        if row.is_collapsible:
+            self._pending.add(row)
+            return
+        self._flush(may_fold_background_alone=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
+        self._output.append(row)
+        self._previous_row_us = row.at_us
+
+    def preview(self, last_rows: Iterable[DiagramRow] = ()) -> tuple[DiagramRow, ...]:
+        """Return the diagram as if it ended with `last_rows`, without adding them."""
+        folds = FoldBuilder()
+        folds._output = self._output.copy()
+        folds._pending = self._pending.copy()
+        folds._previous_row_us = self._previous_row_us
+        for row in last_rows:
+            folds.add(row)
+        folds._flush(may_fold_background_alone=True)
+        if folds._pending.rows:  # background rows that accompanied too few other messages for a fold
+            folds._previous_row_us = folds._output[-1].at_us
+            folds._flush(may_fold_background_alone=True)
+        return tuple(folds._output)
+
+    def _flush(self, *, may_fold_background_alone: bool) -> None:
+        """Output the pending rows as one fold or, if they have too few messages for a fold, individually."""
+        pending = self._pending
+        is_all_background = bool(pending.rows) and not pending.foreground_rows
+        if pending.foreground_count >= FOLD_MESSAGES_MIN or (may_fold_background_alone and is_all_background):
+            self._output.append(pending.to_row(not_before_us=self._previous_row_us))
+            self._pending = _PendingFold()
+        elif pending.foreground_rows:
+            self._output += pending.foreground_rows
+            # Background rows are never output individually, so they wait for the next fold.
+            self._pending = _PendingFold()
+            for row in pending.rows:
+                if row.is_background:
+                    self._pending.add(row)
+
+
+class _PendingFold:
+    """The collapsible rows that are not output yet, with running totals. "Foreground" excludes background rows."""
+
+    def __init__(self) -> None:
+        self.rows: list[DiagramRow] = []
+        self.foreground_rows: list[DiagramRow] = []
+        self.foreground_count = 0  # messages
+        self._foreground_last_step = 0
+        self._count_by_kind: Counter[str] = Counter()
+        self._lost_count = 0
+
+    def add(self, row: DiagramRow) -> None:
+        self.rows.append(row)
+        if not row.is_background:
+            self.foreground_rows.append(row)
+            self.foreground_count += len(row.messages)
+            self._foreground_last_step = max(self._foreground_last_step, row.last_step)
+        self._count_by_kind[row.message_kind] += len(row.messages)
+        if row.kind == LOSS:
+            self._lost_count += len(row.messages)
+
+    def copy(self) -> _PendingFold:
+        pending = copy(self)
+        pending.rows = self.rows.copy()
+        pending.foreground_rows = self.foreground_rows.copy()
+        pending._count_by_kind = self._count_by_kind.copy()
+        return pending
+
+    def to_row(self, not_before_us: Micros) -> DiagramRow:
+        """Build the fold. Its steps and time are those of the foreground rows, if there are any."""
+        first = (self.foreground_rows or self.rows)[0]
+        return DiagramRow(
+            FOLD,
+            first.step,
+            self._foreground_last_step or max([row.last_step for row in self.rows]),
+            max(first.at_us, not_before_us),  # row times must not decrease
+            folded_rows=tuple(self.rows),
+            count_by_kind=tuple([(kind, count) for kind, count in self._count_by_kind.items() if count]),
+            lost_count=self._lost_count,
+        )

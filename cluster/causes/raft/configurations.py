@@ -1,0 +1,78 @@
+"""Finds the cluster configuration (the set of voters) that a Raft leader used at some point in a trace.
+
+Leaders report their configuration while they handle an input (a `Turn`). A function returns None if the trace does not
+show the configuration, for example because a part of the trace is missing.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.trace import RunTrace
+from cluster.core.raft.membership import Membership
+from cluster.core.raft.ready import MembershipChanged
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import Turn
+
+
+class LeaderConfiguration(msgspec.Struct, frozen=True):
+    """A leader and its configuration."""
+
+    leader: NodeId
+    membership: Membership
+
+
+def _membership_reports(turn: Turn) -> list[MembershipChanged]:
+    """Return the configurations that the node reported in `turn`."""
+    return [report for report in turn.reports if isinstance(report, MembershipChanged)]
+
+
+def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration | None:
+    """Return the configuration that a leader used for its commit in `turn`, or None if the trace does not show it."""
+    role = turn.change("role")
+    # A node that became leader in this turn used the first configuration that it reported in the turn.
+    if role is not None and role.after == "leader":
+        return next((LeaderConfiguration(turn.node, report.membership) for report in _membership_reports(turn)), None)
+    # Use the configuration from before the turn: the commit itself can start the next phase of a membership change.
+    for earlier in trace.turns_before(turn):
+        if reports := _membership_reports(earlier):
+            known = trace.find_gap(turn.node, earlier.step, turn.step) is None
+            return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
+    return None
+
+
+def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
+    """Return the newest configuration up to `until_step` of a leader whose term is at most that of `node`.
+
+    Return None if the trace does not show it.
+    """
+    term = trace.int_value(node, "term", until_step)
+    reports = [
+        (turn, report)
+        for turn in trace.index(LogReplay).reconfigurations
+        if turn.step <= until_step
+        for report in _membership_reports(turn)
+    ]
+    # Use the newest configuration that a leader has reported, ignoring leaders with a higher term than `node`.
+    candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
+    if not candidates:
+        return None
+    turn, report = max(candidates, key=lambda candidate: (candidate[1].term, candidate[0].node == node))
+    # A later configuration could be hidden in a gap of that leader or, if its term is over, of any node.
+    suspects = (turn.node,) if report.term == term else trace.nodes
+    if any(trace.find_gap(suspect, turn.step, until_step) is not None for suspect in suspects):
+        return None
+    return LeaderConfiguration(turn.node, report.membership)
+
+
+def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
+    """Return zero or one reports: the last one in which the leader `node` stated its configuration, up to `step`.
+
+    There is none if the node is not the leader, or if a gap may hide a newer configuration.
+    """
+    newest_first = reversed(trace.index(LogReplay).reconfigurations)
+    turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
+    if turn is None or trace.value(node, "role", step) != "leader" or trace.find_gap(node, turn.step, step) is not None:
+        return ()
+    return tuple(_membership_reports(turn)[-1:])

@@ -1,0 +1,159 @@
+"""x"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from cluster.causes.claims import Claim, Losses
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import GapCause
+
+
+class VoterSet(msgspec.Struct, frozen=True):
+    """A set of voters and how far one entry is replicated among them.
+
+    `synced` are the voters that have the entry on disk, `unknown` those for which the trace lacks that information,
+    and `needed` is the size of a majority.
+    """
+
+    voters: tuple[NodeId, ...]
+    synced: tuple[NodeId, ...]
+    unknown: tuple[NodeId, ...]
+    needed: int
+
+
+class Quorum(msgspec.Struct, frozen=True):
+    """An entry's replication in the configuration of `leader`. A joint configuration has two sets: new, then old."""
+
+    leader: NodeId
+    sets: tuple[VoterSet, ...]
+
+    @property
+    def reached(self) -> bool:
+        """Whether a majority of every set is known to have synced the entry."""
+        return all(len(each.synced) >= each.needed for each in self.sets)
+
+    @property
+    def missed(self) -> bool:
+        """Whether some set lacks a majority even if all of its unknown voters have the entry."""
+        return any(len(each.synced) + len(each.unknown) < each.needed for each in self.sets)
+
+
+class EntrySource(StrEnum):
+    """The source from which a node got an entry or a commit index."""
+
+    PROPOSAL = "proposal"  # the node created the entry as leader
+    LEADER = "leader"
+    SNAPSHOT = "snapshot"  # installed from a leader
+    DISK = "disk"  # recovered at a restart
+
+
+class Removal(StrEnum):
+    """The way in which an entry left a log."""
+
+    TRUNCATED = "truncated"
+    RESTART = "restart"
+    SNAPSHOT = "snapshot"
+
+
+class Obstacle(StrEnum):
+    """Why an entry that a quorum has synced is still not committed at a node."""
+
+    OLDER_TERM = "older_term"  # the entry can commit only together with one of the current term (§5.4.2)
+    ACKS_PENDING = "acks_pending"  # the leader has not received enough acknowledgements yet
+    NOT_LEADER = "not_leader"
+
+
+class Rejection(StrEnum):
+    """Why a follower rejected an AppendEntries message."""
+
+    STALE_TERM = "stale_term"
+    MISSING_ENTRY = "missing_entry"
+    CONFLICT = "conflict"
+
+
+class _EntryClaim(Claim, frozen=True):
+    """A claim about the entry at `index` in the log of `node`. `term` is 0 if the trace does not show it."""
+
+    node: NodeId
+    index: int
+    term: int
+
+
+class EntryCommitted(_EntryClaim, frozen=True):
+    """The leader `node` committed the entry. `quorum` shows which voters had synced the entry by this step."""
+
+    quorum: Quorum | None  # None: the trace does not show the configuration or the entry's term
+
+
+class CommitLearned(_EntryClaim, frozen=True):
+    """`node` learned from `source` that the entry is committed. `leader` sent the message, if there was one."""
+
+    source: EntrySource
+    leader: NodeId | None
+
+
+class CommitNotTraced(_EntryClaim, frozen=True):
+    """The entry was already committed at `node` when its trace began or resumed. `cause` explains the gap."""
+
+    cause: GapCause
+
+
+class EntryNotCommitted(_EntryClaim, frozen=True):
+    """`node` holds the entry, but its commit index is only `commit`. `quorum` counts the voters that synced it."""
+
+    commit: int
+    quorum: Quorum | None
+    obstacle: Obstacle | None  # set if the quorum is reached
+
+
+class EntryRemoved(_EntryClaim, frozen=True):
+    """The entry left the log of `node`. `quorum` counts the voters that had ever synced it before this step."""
+
+    removal: Removal
+    quorum: Quorum | None
+
+
+class EntryAppended(_EntryClaim, frozen=True):
+    """The entry entered the log of `node`."""
+
+    source: EntrySource
+
+
+class EntryReplicated(_EntryClaim, frozen=True):
+    """`node` accepted the entry in `message`, and first synced it at `synced_step` (None: not by step `until`)."""
+
+    message: int
+    synced_step: int | None
+    until: int
+
+    @property
+    def selected_message(self) -> int:
+        return self.message
+
+
+class EntryRejected(_EntryClaim, frozen=True):
+    """`node` rejected `message`, an AppendEntries that carried the entry.
+
+    `prev_index` is the message's prevLogIndex: the index just before the entries that it carried.
+    """
+
+    message: int
+    rejection: Rejection
+    prev_index: int
+
+    @property
+    def selected_message(self) -> int:
+        return self.message
+
+
+class EntryLost(_EntryClaim, frozen=True):
+    """Messages that carried the entry to `node` were lost, the first at this step."""
+
+    losses: Losses
+
+    @property
+    def selected_message(self) -> int:
+        return self.losses.messages[0]

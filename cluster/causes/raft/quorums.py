@@ -1,0 +1,64 @@
+"""Counts the voters that have *synced* a Raft log entry: written it durably to disk.
+
+An entry is identified by index and term. Term 0 means unknown, as for an entry that was appended before tracing began.
+"""
+
+from __future__ import annotations
+
+from cluster.causes.raft.configurations import LeaderConfiguration
+from cluster.causes.raft.entries import creation_step, first_synced_step
+from cluster.causes.raft.entry_claims import Quorum, VoterSet
+from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.trace import RunTrace
+from cluster.core.raft.quorum import majority
+from cluster.core.types import NodeId
+
+
+def count_quorum(
+    trace: RunTrace,
+    configuration: LeaderConfiguration | None,
+    index: int,
+    term: int,
+    until_step: int,
+    *,
+    at_any_time: bool,
+) -> Quorum | None:
+    """Count the voters that have synced an entry. Return None if the configuration or the entry's term is unknown.
+
+    With `at_any_time`, a voter counts even if it has lost the entry again by `until_step`.
+    """
+    if configuration is None or not term:
+        return None
+    sets = []
+    for voters in configuration.membership.voter_sets:
+        synced = {
+            voter: (_has_ever_synced if at_any_time else _holds_synced)(trace, voter, index, term, until_step)
+            for voter in voters
+        }
+        known = tuple([voter for voter in voters if synced[voter]])
+        unknown = tuple([voter for voter in voters if synced[voter] is None])
+        sets.append(VoterSet(voters, known, unknown, majority(len(voters))))
+    return Quorum(configuration.leader, tuple(sets))
+
+
+def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` has the entry on disk after step `until_step`. Return None if the trace does not show it."""
+    if trace.gap_at(node, until_step) is not None:
+        return None
+    state = trace.index(LogReplay).state_at(node, until_step)
+    return None if state.has_synced(index, 0) else state.has_synced(index, term)
+
+
+def _has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` synced the entry at any time up to `until_step`.
+
+    Return None if the trace does not show it.
+    """
+    if first_synced_step(trace, node, index, term, until_step) is not None:
+        return True
+    created = creation_step(trace, index, term, until_step)
+    if trace.find_gap(node, created, until_step) is not None or any(
+        state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until_step)
+    ):
+        return None
+    return False
