@@ -1,10 +1,7 @@
-"""Describes the individual items of a debugger trace: turns, messages, losses, faults and gaps.
+"""Converts the records of a trace to claims. A `Claim` is one line of a `why` answer, stored as data.
 
-A trace is a sequence of numbered *steps*. A *turn* is one node's handling of one input, and a *gap* is a period that is
-missing from a node's trace. Each description is a *claim*, one checkable statement of a `why` answer (see `claims`), or
-a part of a claim.
-
-The parameter `protocols` supplies the descriptions that are specific to a protocol, such as Raft or gossip.
+For example, a `Turn` (one node's handling of one input) becomes the claim "n2 receives RequestVote from n1 and votes
+for n1". A `Gap` (a period that is missing from a node's trace) becomes a claim that the trace is incomplete.
 """
 
 from __future__ import annotations
@@ -36,11 +33,11 @@ from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMess
 
 
 def summarize_message(protocols: ProtocolSet, sent: SentMessage) -> MessageSummary:
-    """Describe a message without its payload."""
+    """Describe a message without its payload, for use as a field of a claim."""
     return protocols.summarize(MessageSummary(sent.number, sent.kind, sent.sender, sent.receiver), sent.message)
 
 
-def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]:
+def build_sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]:
     """List the messages that a turn sent, except background traffic. Equal messages share one claim."""
     groups: dict[MessageSummary, list[MessageSummary]] = {}
     for sent in turn.sent:
@@ -67,7 +64,7 @@ def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
 
 
 def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[int, Losses]]:
-    """Group losses by cause. Return each group with the step of its first loss."""
+    """Group losses by cause, for use as fields of claims. Return each group with the step of its first loss."""
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
         groups.setdefault((lost.cause, responsible_fault_id(trace, lost)), []).append(lost)
@@ -77,7 +74,7 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
 # ---- turns -----------------------------------------------------------------------------------------------------------
 
 
-def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Input:
+def _build_input(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Input:
     if turn.input_kind == START:
         return claims.StartInput()
     match turn.input:
@@ -99,24 +96,26 @@ def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Inp
     return claims.ClientInput(None, len(turn.input.requests) if isinstance(turn.input, FromClients) else 1)
 
 
-def describe_input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
-    """Describe a turn without consulting the trace. `message_id` identifies the received message (0: unknown)."""
-    handled = Handled(turn.step, turn.node, _input_of(protocols, turn, message_id), Effects())
+def build_turn_claim_without_trace(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
+    """Describe a turn's input and effects. `message_id` identifies the received message (0: unknown)."""
+    handled = Handled(turn.step, turn.node, _build_input(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
-        handled = explainer.refine_description(handled, turn)
+        handled = explainer.add_turn_details(handled, turn)
     return handled
 
 
-def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
-    """Describe a turn that handled an input. Mark a duplicate message, and omit effects that a gap makes uncertain."""
+def build_turn_claim(trace: RunTrace, turn: Turn) -> Handled:
+    """Describe a turn's input and effects. Use the trace to mark a duplicate message and to omit uncertain effects."""
     delivery = trace.find_message(turn.trigger)
-    handled = describe_input_and_effects(trace.protocols, turn, 0 if delivery is None else turn.trigger)
+    handled = build_turn_claim_without_trace(trace.protocols, turn, 0 if delivery is None else turn.trigger)
     if delivery is not None and isinstance(handled.input, MessageInput):
-        handled = replace(handled, input=replace(handled.input, duplicate_of=_earlier_copy(trace, turn, delivery.sent)))
+        handled = replace(
+            handled, input=replace(handled.input, duplicate_of=_find_earlier_copy(trace, turn, delivery.sent))
+        )
     return handled if trace.gap_at(turn.node, turn.step) is None else replace(handled, effects=None)
 
 
-def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
+def _find_earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
     """Return the id of a duplicate of `sent` that the node received before `turn`, or 0 if there is none.
 
     A duplicate has the same content and receiver, and was sent in the same turn of the sender.
@@ -131,29 +130,28 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
     return 0
 
 
-def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
-    """Return the claim for a turn: the input that it handled or, if tracing began there, the preceding gap."""
-    # A `RECORD` turn handles no input. It only marks the point at which tracing started or resumed.
+def build_turn_or_gap_claim(trace: RunTrace, turn: Turn) -> Claim:
+    """Describe a turn or, if the turn only marks where tracing began or resumed, the gap before it."""
     if turn.input_kind != RECORD:
-        return describe_handled(trace, turn)
-    return gap_claim(trace.gap_before(turn), turn.step)
+        return build_turn_claim(trace, turn)
+    return build_gap_claim(trace.gap_before(turn), turn.step)
 
 
-def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Return the claim that reports `gap`, for an answer about `step`. The claim's own step is never after the gap."""
+def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
+    """Report `gap` in an answer about `step`. The claim refers to that step, or to the end of the gap if earlier."""
     return TraceIncomplete(
-        step if gap.until_step is None else min(step, gap.until_step),
+        step if gap.resumed_step is None else min(step, gap.resumed_step),
         gap.node,
         gap.cause,
-        gap.after_step,
-        gap.until_step,
+        gap.last_known_step,
+        gap.resumed_step,
     )
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def claim_of_external_event(external_event: ExternalEvent) -> Claim:
+def build_external_event_claim(external_event: ExternalEvent) -> Claim:
     """Return the claim for an external event: a fault, a process state change or an invariant violation."""
     event = external_event.event
     if isinstance(event, FaultBegan):
@@ -165,6 +163,6 @@ def claim_of_external_event(external_event: ExternalEvent) -> Claim:
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason)
 
 
-def node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+def build_node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
     """Describe a node's state after `step` in each protocol that has a one-line status."""
     return [claim for explainer in trace.protocols.explainers for claim in explainer.describe_status(trace, node, step)]

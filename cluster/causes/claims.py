@@ -139,7 +139,7 @@ class Claim(Tagged, frozen=True):
     step: int
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         """The id of the message that the debugger selects for this claim, or 0 if there is none."""
         return 0
 
@@ -149,7 +149,7 @@ class Claim(Tagged, frozen=True):
         return ""
 
 
-class Handled(Claim, frozen=True):
+class Handled(Claim, frozen=True, tag="handled"):
     """`node` handled one input. `effects` is None if the trace does not show the results."""
 
     node: NodeId
@@ -157,7 +157,7 @@ class Handled(Claim, frozen=True):
     effects: Effects | None
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.input.message.id if isinstance(self.input, MessageInput) else 0
 
 
@@ -188,7 +188,7 @@ class MessagesSent(Claim, frozen=True):
     after_write: bool
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.messages[0].id if len(self.messages) == 1 else 0
 
 
@@ -200,18 +200,18 @@ class MessageLost(Claim, frozen=True):
     fault: int
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.message.id
 
 
 class MessagePending(Claim, frozen=True):
-    """`message`, sent at this step, was neither received nor lost by step `until`."""
+    """`message`, sent at this step, was neither received nor lost by step `until_step`."""
 
     message: MessageSummary
-    until: int
+    until_step: int = msgspec.field(name="until")
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.message.id
 
 
@@ -226,7 +226,7 @@ class TrafficLost(Claim, frozen=True):
     losses: Losses
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.losses.messages[0]
 
 
@@ -250,12 +250,12 @@ class FaultStarted(Claim, frozen=True):
 
 
 class FaultActive(Claim, frozen=True):
-    """The fault that began at this step still affects `node` at step `until`."""
+    """The fault that began at this step still affects `node` at step `until_step`."""
 
     node: NodeId
     fault: int
     command: str
-    until: int
+    until_step: int = msgspec.field(name="until")
 
 
 class FaultStopped(Claim, frozen=True):
@@ -301,12 +301,12 @@ class BugInjected(Claim, frozen=True):
 
 
 class TraceIncomplete(Claim, frozen=True):
-    """The trace lacks what `node` did after step `after`, up to step `until` (None: to the end)."""
+    """The trace lacks what `node` did after step `after_step`, up to step `until_step` (None: to the end)."""
 
     node: NodeId
     cause: GapCause
-    after: int
-    until: int | None
+    after_step: int = msgspec.field(name="after")
+    until_step: int | None = msgspec.field(name="until")
 
 
 class ChainCutOff(Claim, frozen=True):

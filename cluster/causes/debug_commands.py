@@ -326,9 +326,9 @@ def _read_show(line: WordReader, protocols: ProtocolSet) -> Show:
     if not line.next_word:
         return Show(nodes)
     word = line.take("")
-    if word.key not in (*protocols.parts, *protocols.fields):
+    if word.key not in (*protocols.parts, *protocols.state_fields):
         raise invalid_word(
-            word, f"{', '.join(protocols.parts)} or a field such as term", (*protocols.parts, *protocols.fields)
+            word, f"{', '.join(protocols.parts)} or a field such as term", (*protocols.parts, *protocols.state_fields)
         )
     return Show(nodes, word.key)
 

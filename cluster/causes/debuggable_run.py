@@ -19,9 +19,9 @@ class ViolationEvidence(Protocol):
     """An invariant violation, as a checker reported it.
 
     Attributes:
-        evidence: The checker's summary of the violation.
-        observations: The records that the checker cites, each with a node and a time.
-        witness: Supporting lines of text, which are shown if there are no observations.
+        evidence: A one-line summary.
+        observations: The proof: what the checker saw, at which node and when.
+        witness: The proof as plain lines of text, for a checker that cites no observations.
     """
 
     @property

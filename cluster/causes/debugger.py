@@ -1,13 +1,10 @@
 """The base debugger, which navigates, searches, explains and exports a run without changing it.
 
-For example, `to role leader` moves to the next time that a node becomes leader, and `why` then lists the causes.
+A run is a sequence of numbered steps, and the debugger is always at one of them. For example, `to role leader` moves to
+the next match of the search pattern `role leader`, and `why` then lists its causes. In commands, `877` is step 877 and
+`m906` is the message with id 906.
 
-A run is a sequence of numbered *steps*, and the debugger is always at one of them. In commands, `877` is step 877 and
-`m906` is the message with id 906. A *pattern* is a search expression, such as `role leader`, and a `Hit` is one match
-of it. The output of `why` is a list of *claims*, one per line.
-
-A simulated run is computed on demand, whereas other runs have only their recorded steps. Subclasses add commands that
-change a run. In a simulated run, such a change creates a *branch*: an alternative continuation from the current step.
+Subclasses add the commands that change a run, for example by forking a simulated run into alternative branches.
 """
 
 from __future__ import annotations
@@ -19,7 +16,7 @@ import msgspec
 
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
-from cluster.causes.claim_builders import node_status_claims
+from cluster.causes.claim_builders import build_node_status_claims
 from cluster.causes.claims import Claim, Witnessed
 from cluster.causes.debuggable_run import DebuggableRun as DebuggableRun  # MOVED
 from cluster.causes.debuggable_run import ViolationEvidence as ViolationEvidence  # MOVED
@@ -37,7 +34,7 @@ from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
 from cluster.causes.why import describe_message_outcome, explain_message, explain_step
-from cluster.causes.why_pattern import explain_hit, explain_newest_match
+from cluster.causes.why_pattern import explain_match, explain_newest_match
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
@@ -65,11 +62,11 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one command.
 
     Attributes:
-        step: The current step after the command.
-        branch: The name of the current branch.
+        step, at_us, branch: The debugger's position after the command.
         text: The output lines.
-        reasons: The claims in `text`, as structured data.
-        hits: The search matches in `text`, as structured data.
+        reasons: The lines that explain something, each with its step and its content as data (a `Claim`).
+        matches: The search results in `text`, as data.
+        first_ui_line: The index of the first line that the UI displays. Its diagram already shows the earlier ones.
     """
 
     step: int
@@ -77,9 +74,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     branch: str = msgspec.field(name="future")
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
-    hits: tuple[Hit, ...] = ()
-    # The UI displays `text` from this line index on, because its sequence diagram already shows the earlier lines.
-    summary_line: int = 0
+    hits: tuple[Hit, ...] = msgspec.field(default=(), name="hits")
+    summary_line: int = msgspec.field(default=0, name="summary_line")
 
 
 RunT = TypeVar("RunT", bound=DebuggableRun)
@@ -159,7 +155,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         )
 
     def _go_to_step(self, step: int, description: str = "") -> Answer:
-        """Move to a step. The answer contains `description` or, by default, what happened at that step."""
+        """Move to a step, and output `description` or, by default, what happened at that step."""
         self.step = step
         trace = self.run.trace
         heading = f"step {step}" if trace.is_discarded(step) else f"step {step}, {format_seconds(self.run.at_us(step))}"
@@ -284,7 +280,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
-        """Return the claims for a `why` command, or an empty list if the run lacks what the command asks about."""
+        """Return the content of each line of a `why` answer, or [] if the run lacks what `command` asks about."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()
@@ -300,7 +296,7 @@ class ReadOnlyDebugger(Generic[RunT]):
                 self.run.finish()
             return explain_newest_match(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
         if self._current_hit is not None and self._current_hit.stop_step < self._current_hit.step:
-            return explain_hit(trace, self._current_hit)
+            return explain_match(trace, self._current_hit)
         pattern = self._current_pattern
         if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
             nodes = tuple(dict.fromkeys(turn.node for turn in trace.turns_at(self.step)))
@@ -334,6 +330,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self.step if step is None else step
 
     def _no_reason_text(self, command: debug_commands.Why) -> str:
+        """Return the error text for a `why` command that has no answer."""
         if command.message:
             return self._no_message_text(command.message)
         if command.pattern is not None:
@@ -357,28 +354,26 @@ class ReadOnlyDebugger(Generic[RunT]):
         """Return the end of the error text for a `why` with no match so far. It suggests a later step, if any."""
         trace = self.run.trace
         for explainer in trace.protocols.explainers:
-            find_subject = explainer.subject_finder(trace, pattern, self.run.nodes, self.step)
-            if find_subject is None:
-                continue
-            while (found := find_subject()) is None and self.run.advance_to(
-                self.run.steps_available + _SEARCH_BATCH_STEPS
-            ):
-                pass
-            if found := found or find_subject():
-                return f". Try 'to {found[0]}': {found[1]}"
+            suggestion = explainer.suggest_step(trace, pattern, self.run.nodes, self.step, self._extend_trace)
+            if suggestion is not None:
+                return f". Try 'to {suggestion.step}': {suggestion.description}"
         hit = next(self.run.hits(pattern, self.step), None)
         return ", or later" if hit is None else f". Try 'to {hit.step}': {hit.text}"
+
+    def _extend_trace(self) -> bool:
+        """Simulate a batch of further steps. Return False if the run ends first."""
+        return self.run.advance_to(self.run.steps_available + _SEARCH_BATCH_STEPS)
 
     def _show(self, command: debug_commands.Show) -> Answer:
         self._check_nodes(command.nodes)
         members = self.run.nodes
         trace = self.run.trace
         nodes = resolve_targets(trace, command.nodes, members, self.step) if command.nodes else members
-        if command.part in trace.protocols.fields:
+        if command.part in trace.protocols.state_fields:
             return self._answer_with(*(self._field_text(node, command.part) for node in nodes))
         if command.part:
             return self._show_part(nodes, command.part)
-        states = [render(claim) for node in nodes for claim in node_status_claims(trace, node, self.step)]
+        states = [render(claim) for node in nodes for claim in build_node_status_claims(trace, node, self.step)]
         return self._answer_with(*(states or ["no leader at this step"]))
 
     def _field_text(self, node: NodeId, field: str) -> str:
@@ -387,12 +382,12 @@ class ReadOnlyDebugger(Generic[RunT]):
         return f"{node}  {field} {value}"
 
     def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
-        """Execute a command such as `show n1 log`, where "log" is the `part` of the node's state to list."""
+        """Execute a command such as `show n1 log`, where "log" is the name of the listing."""
         trace = self.run.trace
         lines: list[str] = []
         reasons: list[Reason] = []
         for node in nodes:
-            listing = trace.protocols.parts[part].list_state(trace, node, part, self.step)
+            listing = trace.protocols.parts[part].build_listing(trace, node, part, self.step)
             lines += [f"{node} {part}", *listing.lines]
             reasons += render_reasons(listing.claims)
         return self._answer_with(*lines, reasons=reasons)

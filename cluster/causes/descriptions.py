@@ -11,9 +11,9 @@ from typing import Final
 
 from cluster.causes import rendering
 from cluster.causes.claim_builders import (
-    claim_of_external_event,
-    describe_input_and_effects,
-    sent_claims,
+    build_external_event_claim,
+    build_sent_claims,
+    build_turn_claim_without_trace,
     summarize_message,
 )
 from cluster.causes.protocol_set import ProtocolSet
@@ -49,12 +49,12 @@ def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the input of a turn."""
     if turn.input_kind == RECORD:
         return f"{turn.node}'s trace begins"
-    return rendering.input_text(describe_input_and_effects(protocols, turn).input, turn.node)
+    return rendering.input_text(build_turn_claim_without_trace(protocols, turn).input, turn.node)
 
 
 def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the effects of a turn, or return "" if it has none."""
-    return rendering.describe_effect_list(describe_input_and_effects(protocols, turn).effects)
+    return rendering.describe_effect_list(build_turn_claim_without_trace(protocols, turn).effects)
 
 
 def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()) -> str:
@@ -65,8 +65,8 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)
-    handled = describe_input_and_effects(protocols, turn, turn.trigger if trace.find_message(turn.trigger) else 0)
-    events = [claim for claim in protocols.event_claims(turn) if not subjects or claim.subject_node in subjects]
+    handled = build_turn_claim_without_trace(protocols, turn, turn.trigger if trace.find_message(turn.trigger) else 0)
+    events = [claim for claim in protocols.describe_events(turn) if not subjects or claim.subject_node in subjects]
     more = len(events) - _EVENTS_DESCRIBED_MAX
     parts = [rendering.render(claim) for claim in (handled, *events[:_EVENTS_DESCRIBED_MAX])]
     return "; ".join([*parts, rendering.format_count(more, "more event")] if more > 0 else parts)
@@ -74,9 +74,9 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
 
 def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:
     """Describe the messages that a turn sent: `n1 sends AppendEntries to n2, n3 (m909, m910; term 2, entry 21)`."""
-    return [rendering.render(claim) for claim in sent_claims(protocols, turn)]
+    return [rendering.render(claim) for claim in build_sent_claims(protocols, turn)]
 
 
 def describe_external_event(external_event: ExternalEvent) -> str:
     """Describe a fault, a process change or a violation."""
-    return rendering.render(claim_of_external_event(external_event))
+    return rendering.render(build_external_event_claim(external_event))

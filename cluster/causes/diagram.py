@@ -227,7 +227,7 @@ class Diagram:
             changes_role
             or turn.truncated_range is not None
             or turn.input_kind == WAKE
-            or self.trace.protocols.event_claims(turn)
+            or self.trace.protocols.describe_events(turn)
         ):
             row = self._new_row(NOTE, turn.step, turn.at_us)
             row.turns.append(turn)
@@ -321,4 +321,4 @@ class Diagram:
 def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
     """Check whether the node truncated its log, changed a notable field such as its role, or reported an event."""
     changes_notable_field = not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
-    return changes_notable_field or turn.truncated_range is not None or bool(protocols.event_claims(turn))
+    return changes_notable_field or turn.truncated_range is not None or bool(protocols.describe_events(turn))

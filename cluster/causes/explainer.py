@@ -1,12 +1,10 @@
-"""The interface through which a protocol, such as Raft or gossip, plugs into the debugger.
+"""`Explainer`: the interface through which a protocol, such as Raft or gossip, plugs into the debugger.
 
-For example, Raft's `Explainer` lets the user search for `role leader` and ask `why commit 21`.
+For example, Raft's explainer lets the user search for `role leader` and ask `why commit 21`. Each line of the answer
+is a `Claim`, such as "n2 votes for n1".
 
-The debugger reads a *trace*, the record of a run, which is divided into numbered *steps*. A *turn* is one node's
-handling of one input, such as a message or a timer. A *pattern* is a search expression, such as `role leader`. A
-*claim* is one line of the answer to a `why` command. A *causal chain* is an answer that follows a turn's causes back
-through earlier turns. The *diagram* is the debugger's sequence diagram of the trace, and an *export* is a file, such as
-a Mermaid diagram, that is generated from the trace.
+The debugger reads a trace of numbered steps. At most steps, one node handles one input, such as a message or a timer.
+That is recorded as a `Turn`.
 
 To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
 explainer in the trace's `ProtocolSet`.
@@ -33,11 +31,10 @@ if TYPE_CHECKING:
 
 
 class Causes(msgspec.Struct, frozen=True):
-    """The direct causes of a turn, which are one link in a causal chain.
+    """The direct causes of a turn.
 
     Attributes:
-        continues_at: The earlier turn to explain next, a `Gap` if that part of the trace is missing, or None if the
-            chain ends here.
+        continues_at: The earlier turn to explain next, a `Gap` if that part of the trace is missing, or None to stop.
     """
 
     claims: Sequence[Claim]
@@ -51,10 +48,10 @@ class StateListing(msgspec.Struct, frozen=True):
     claims: Sequence[Claim] = ()
 
 
-class ViolationSubject(msgspec.Struct, frozen=True):
-    """The violation to explain: `invariant` was violated at `step`.
+class ViolationQuery(msgspec.Struct, frozen=True):
+    """The violation that the user asks about: `invariant` was violated at `step`.
 
-    `cited_nodes` are the nodes named in the checker's evidence records, or None if it cites no records.
+    `cited_nodes` are the nodes that the checker's proof names, or None if there is no proof.
     """
 
     step: int
@@ -63,8 +60,15 @@ class ViolationSubject(msgspec.Struct, frozen=True):
     cited_nodes: tuple[NodeId, ...] | None
 
 
+class SuggestedStep(msgspec.Struct, frozen=True):
+    """A step that the user could go to, and what happens there, such as "n1 appends entry 21"."""
+
+    step: int
+    description: str
+
+
 class TraceIndex(Protocol):
-    """Data that a protocol derives from the turns as they are traced. Look it up with `RunTrace.index`."""
+    """Data that a protocol derives from the turns as they are traced. See `RunTrace.protocol_index`."""
 
     def add(self, turn: Turn) -> None: ...
 
@@ -72,17 +76,16 @@ class TraceIndex(Protocol):
 class Explainer:
     """The base class for a protocol's debugger support.
 
-    Override only what the protocol needs. Listing `message_kinds` is enough for searches, causal chains, the diagram
+    Override only what the protocol needs. Listing `message_kinds` is enough for searches, `why`, the sequence diagram
     and the exports. When a method returns None, the debugger uses its default behaviour.
 
     Attributes:
-        events: The protocol's events that a pattern can search for.
-        message_fields: The parts of a message's payload that a pattern can compare, as in `with term > 1`.
-        fields: The node's state variables that the trace records, such as "role", with their initial values.
-        notable_fields: Those of `fields` whose change is important. The diagram always draws a message that changes
-            one.
-        durable_fields: Those of `fields` that survive a restart.
-        state_parts: The listings that `show` offers for a node, such as "log" in `show n1 log`.
+        message_fields: The parts of a message's payload that a search can compare, as in `with term > 1`.
+        events: The events that the user can search for.
+        state_fields: The node's state variables that the trace records, such as "role", with their initial values.
+        notable_fields: The state fields that are so important that the diagram draws every message that changes one.
+        durable_fields: The state fields that survive a restart.
+        listing_names: The listings that `build_listing` offers, such as "log" for `show n1 log`.
         invariants: The invariants that `explain_violation` handles.
         indexes: The `TraceIndex` classes that the trace keeps up to date for this protocol.
     """
@@ -92,11 +95,11 @@ class Explainer:
     events: ClassVar[Sequence[EventType]] = ()
     # Three field names have a special meaning. The fields "role" and "term" determine which nodes the words `leader`
     # and `followers` select. A pattern that is only a node name matches any change of the fields "role" and "leader".
-    fields: ClassVar[Mapping[str, Value]] = {}
+    state_fields: ClassVar[Mapping[str, Value]] = {}
     notable_fields: ClassVar[Sequence[str]] = ()
     # If a process starts with a non-initial value in one of these, the node must have run before.
     durable_fields: ClassVar[Sequence[str]] = ()
-    state_parts: ClassVar[Sequence[str]] = ()
+    listing_names: ClassVar[Sequence[str]] = ()
     invariants: ClassVar[Sequence[str]] = ()
     indexes: ClassVar[Sequence[type[TraceIndex]]] = ()
 
@@ -110,12 +113,12 @@ class Explainer:
         """Return a key for the message's content. Only messages with equal keys can share a row in the diagram."""
         return None
 
-    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
-        """Return `handled`, the generic claim about `turn`, with protocol-specific details added."""
-        return handled
+    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+        """Return `claim`, the generic description of `turn`, with protocol-specific details added."""
+        return claim
 
-    def event_claims(self, turn: Turn) -> Sequence[Claim]:
-        """Return a claim for each notable occurrence in a turn, such as a new suspicion. The diagram draws them."""
+    def describe_events(self, turn: Turn) -> Sequence[Claim]:
+        """Return a claim for each notable event in a turn, such as a new suspicion. The diagram draws them."""
         return ()
 
     # ---- causes -------------------------------------------------------------------------------------------------
@@ -124,7 +127,7 @@ class Explainer:
         """Find the protocol-specific causes of a turn. By default, the turn's input is its only cause."""
         return None
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+    def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
         """Return the earlier turn that decided to send `sent`, if the node delayed sending until `sending_turn`.
 
         For example, a Raft node decides on a vote, but sends it only after writing it to disk.
@@ -138,24 +141,21 @@ class Explainer:
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
-        """Answer `why PATTERN` at `step`. By default, the causes of the newest match are listed."""
+        """Answer a question such as `why commit 21` at `step`. The default explains the newest match of `pattern`."""
         return None
 
-    def subject_finder(
-        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
-    ) -> Callable[[], tuple[int, str] | None] | None:
-        """Return a function that finds the step at which the subject of `why PATTERN` first appears in the trace.
+    def suggest_step(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int, extend_trace: Callable[[], bool]
+    ) -> SuggestedStep | None:
+        """Suggest a later step for a `why` that has no answer at `step`. The default is the next match of `pattern`.
 
-        The subject of `why commit 21` is entry 21, which appears when it is appended. If the question has no answer yet
-        at `step`, the debugger suggests going to the step that the function finds. If there is no function, it suggests
-        the pattern's next match.
-
-        The function returns (step, description), or None if the trace does not contain the subject yet.
+        For `why commit 21`, Raft suggests the step that appends entry 21. To look further ahead, call `extend_trace`,
+        which adds steps to `trace` and returns False once the run has ended.
         """
         return None
 
     def explain_violation(
-        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+        self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
         """Find the causes of a violation. By default, the causes of its step are listed."""
         return None
@@ -170,10 +170,10 @@ class Explainer:
         """List what is unusual about a node at `step`, for `why NODE`."""
         return ()
 
-    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """Return the listing named `part`, one of `state_parts`. Raise `UsageError` if the trace lacks the data."""
-        raise NotImplementedError(part)
+    def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        """Return the output of `show NODE NAME`. Raise `UsageError` if the trace lacks the data."""
+        raise NotImplementedError(name)
 
-    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return records of a node's whole state at `step`. They replace the earlier steps when a trace is trimmed."""
+    def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return a node's state at `step` as trace records, to stand in for earlier steps that are discarded."""
         return ()

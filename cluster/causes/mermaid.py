@@ -55,11 +55,11 @@ def _participants(trace: RunTrace, first_step: int, last_step: int) -> list[Node
     drawn = [
         turn
         for turn in turns
-        if _describe_changes(trace, turn) or (turn.sender and turn.input_kind not in trace.protocols.periodic_kinds)
+        if _describe_changes(trace, turn) or (turn.sender and turn.input_kind not in trace.protocols.counted_kinds)
     ]
     active = {node for turn in drawn for node in (turn.node, turn.sender) if node}
     receivers = {
-        sent.receiver for turn in turns for sent in turn.sent if sent.kind not in trace.protocols.periodic_kinds
+        sent.receiver for turn in turns for sent in turn.sent if sent.kind not in trace.protocols.counted_kinds
     }
     return sort_participants(active | receivers or {turn.node for turn in trace.turns})
 
@@ -70,7 +70,7 @@ def _diagram_lines(trace: RunTrace, all_nodes: str, first_step: int, last_step: 
     for step, item in _turns_and_notes(trace, first_step, last_step):
         if (
             isinstance(item, Turn)
-            and item.input_kind in trace.protocols.periodic_kinds
+            and item.input_kind in trace.protocols.counted_kinds
             and not _describe_changes(trace, item)
         ):
             omitted += 1
@@ -129,7 +129,7 @@ def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
         yield f"Note over {escape_identifier(turn.node)}: {escape_mermaid(f'{turn.node} {changes}')}"
     for sent in turn.sent:
         end = trace.find_message(sent.number)
-        if end is not None and end.lost is not None and sent.kind not in trace.protocols.periodic_kinds:
+        if end is not None and end.lost is not None and sent.kind not in trace.protocols.counted_kinds:
             arrow = f"{escape_identifier(sent.sender)}-x{escape_identifier(sent.receiver)}"
             yield f"{arrow}: {_wrap_label(f'{_message_label(trace, sent)}, {describe_loss(end.lost)}')}"
 

@@ -179,7 +179,7 @@ def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pat
         else:
             value = _read_event_value(line, event)
         named = read_targets(line) if line.accept("of") else ()
-        return replace(pattern, value=value, at_nodes=nodes or named)
+        return replace(pattern, argument=value, at_nodes=nodes or named)
     return None
 
 

@@ -1,10 +1,10 @@
-"""Defines the debugger's search patterns and finds their matches in a trace.
+"""Defines the debugger's search patterns and finds their matches in a trace. `pattern_parser` has the syntax.
 
 For example, `to RequestVote from n4` goes to the next delivery of a vote request from n4, and `find crash` lists the
-crashes. `pattern_parser` has the syntax.
+crashes.
 
-A pattern matches either messages or an *event*, such as a commit or a crash. Each match is a `Hit` at one of the
-trace's numbered *steps*. Most matches occur in a *turn*: one node's handling of one input.
+A trace is a sequence of numbered steps. At a step, a fault begins or a node handles one or more inputs. The handling of
+one input is a `Turn`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMes
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"  # the `Pattern.event` of a pattern that matches messages
 ROLE_OR_LEADER_CHANGE: Final = "becomes"  # the event in which a node changes its role or its leader
-PARTITION: Final = "partition"  # an argument of the event `fault`, which selects the faults that partition the network
+PARTITION: Final = "partition"  # the argument in `fault partition`, which matches the faults that partition the network
 _PARTITION_KINDS: Final = ("cut", "isolate", "reject")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     "=": lambda a, b: a == b,
@@ -58,14 +58,19 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         text: The pattern as the user typed it.
-        event: The name of the event, such as "commit", or `MESSAGE`.
+        event: What to search for: `MESSAGE`, or the name of an `EventType`, such as "commit".
+
+    Attributes for `MESSAGE`:
         kinds: The message kinds to match, such as "RequestVote".
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
-        body_terms: The words or values that a message's body must contain. Only for a user's own program.
-        value: The event's argument, such as "21" in `commit 21`.
+        body_terms: The words or values that a message's body must contain. Only for user-supplied nodes.
+
+    Attributes for other events:
+        argument: The value after the event's name, such as "21" in `commit 21`.
         at_nodes: The nodes at which the event occurs.
-        subjects: The nodes that the event is about, such as the suspected node of a suspicion.
+        subjects: The nodes that the event is about, such as n3 in `n3 suspected`.
+        is_negated: Whether the user asks why a state does not hold, as in `why n3 not suspected`.
     """
 
     text: str
@@ -76,9 +81,10 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
     lost: bool = False
     conditions: tuple[Condition, ...] = ()
     body_terms: tuple[str, ...] = ()
-    value: str = ""
+    argument: str = ""
     at_nodes: Targets = ()
     subjects: Targets = ()
+    is_negated: bool = False
 
     @property
     def nodes(self) -> Targets:
@@ -94,13 +100,13 @@ class Hit(msgspec.Struct, frozen=True):
         stop_step: The step at which the debugger stops. For a node's input, such as a received message or a timer, it
             is `step - 1`, so that the input is not handled yet. Otherwise it is `step`.
         text: A one-line description of the match.
-        message: The id of the message that was received or lost, or 0 if there is none.
+        message_id: The id of the message that was received or lost, or 0 if there is none.
     """
 
     step: int
     stop_step: int = msgspec.field(name="stand")
     text: str
-    message: int = 0
+    message: int = msgspec.field(default=0, name="message")
 
 
 def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
@@ -130,15 +136,17 @@ def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hi
     """Yield the matches after step `after_step`, oldest first."""
     # A search in message bodies matches both received and lost messages.
     if pattern.body_terms and not pattern.lost:
-        received = _hits_of_received(trace, pattern, after_step)
-        yield from merge(received, _hits_of_lost(trace, pattern, after_step), key=attrgetter("step"))
+        received = _find_received_matches(trace, pattern, after_step)
+        yield from merge(received, _find_lost_matches(trace, pattern, after_step), key=attrgetter("step"))
     elif pattern.event == MESSAGE:
         yield from (
-            _hits_of_lost(trace, pattern, after_step) if pattern.lost else _hits_of_received(trace, pattern, after_step)
+            _find_lost_matches(trace, pattern, after_step)
+            if pattern.lost
+            else _find_received_matches(trace, pattern, after_step)
         )
     elif pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
-            _hit_of_external_event(record)
+            _build_external_event_match(record)
             for record in trace.events
             if record.step > after_step and _matches_external_event(trace, record, pattern)
         )
@@ -146,11 +154,11 @@ def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hi
         is_input = pattern.event != ROLE_OR_LEADER_CHANGE and event_types(trace.protocols)[pattern.event].is_input
         for turn in trace.turns_after(after_step):
             if _matches_turn(trace, turn, pattern):
-                yield _hit_of_turn(trace, turn, pattern, stop_before=is_input)
+                yield _build_turn_match(trace, turn, pattern, stop_before=is_input)
 
 
-def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
-    """Return the turn that matched, among the turns of the hit's step. Return None for a fault or a process change."""
+def find_matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
+    """Return the turn in which a match occurred, or None for a fault or a process change."""
     if hit.message:
         return trace.handling_turn(hit.message)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
@@ -167,21 +175,21 @@ def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def _hits_of_received(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+def _find_received_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     for turn in trace.turns_after(after_step):
         delivery = trace.find_message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
-            yield _hit_of_turn(trace, turn, pattern, stop_before=True)
+            yield _build_turn_match(trace, turn, pattern, stop_before=True)
 
 
-def _hits_of_lost(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+def _find_lost_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     for lost in trace.losses:
         delivery = trace.find_message(lost.number) if lost.step > after_step else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
-            yield _hit_of_loss(trace, lost, delivery.sent)
+            yield _build_loss_match(trace, lost, delivery.sent)
 
 
-def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
+def _build_loss_match(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
     text = render(
         MessageLost(lost.step, summarize_message(trace.protocols, sent), lost.cause, responsible_fault_id(trace, lost))
     )
@@ -239,7 +247,7 @@ def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     return matches is not None and matches(turn, pattern)
 
 
-def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Hit:
+def _build_turn_match(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Hit:
     message_id = turn.trigger if trace.find_message(turn.trigger) else 0
     return Hit(turn.step, turn.step - stop_before, describe_turn(trace, turn, pattern.subjects), message_id)
 
@@ -255,8 +263,8 @@ def _matches_external_event(trace: RunTrace, external_event: ExternalEvent, patt
         return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.event) and is_target
     if pattern.event != "fault" or not isinstance(event, FaultBegan):
         return False
-    return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))
+    return event.kind in _PARTITION_KINDS if pattern.argument == PARTITION else pattern.argument in ("", str(event.id))
 
 
-def _hit_of_external_event(external_event: ExternalEvent) -> Hit:
+def _build_external_event_match(external_event: ExternalEvent) -> Hit:
     return Hit(external_event.step, external_event.step, describe_external_event(external_event))

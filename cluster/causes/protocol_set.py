@@ -22,24 +22,24 @@ class ProtocolSet:
     """The explainers of all protocols in a run. If several can answer a question, the first one is used.
 
     Attributes:
-        is_observed: Whether the nodes are a user's programs, which can only be observed from outside. Their messages
-            are arbitrary JSON, and their state is mostly unknown.
-        chain_turns_max: The maximum number of turns in a causal chain, or 0 for no limit.
+        has_user_nodes: Whether the nodes are user-supplied programs, with arbitrary JSON messages and unknown state.
+        causal_chain_turns_max: How many turns (inputs that nodes handled) `why` follows backwards, or 0 for no limit.
+        explainer_by_listing: The explainer that offers each listing, such as "log" for `show n1 log`.
     """
 
     is_observed = False
-    chain_turns_max = 0
+    causal_chain_turns_max = 0
 
     def __init__(self, *explainers: Explainer) -> None:
         self.explainers = explainers
         self.message_kinds = {kind.name: kind for each in explainers for kind in each.message_kinds}
         self.message_fields = tuple([field for each in explainers for field in each.message_fields])
-        self.fields = {field: initial for each in explainers for field, initial in each.fields.items()}
+        self.state_fields = {field: initial for each in explainers for field, initial in each.state_fields.items()}
         self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
         self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
-        self.parts = {part: each for each in explainers for part in each.state_parts}
+        self.parts = {part: each for each in explainers for part in each.listing_names}
         self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
-        self.periodic_kinds = self._kinds_with(Prominence.COUNTED) | self.background_kinds
+        self.counted_kinds = self._kinds_with(Prominence.COUNTED) | self.background_kinds
         self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
 
     def _kinds_with(self, prominence: Prominence) -> frozenset[str]:
@@ -64,12 +64,12 @@ class ProtocolSet:
     def grouping_key(self, sent: SentMessage) -> Hashable:
         return self._owners[sent.kind].grouping_key(sent)
 
-    def event_claims(self, turn: Turn) -> list[Claim]:
-        return [claim for each in self.explainers for claim in each.event_claims(turn)]
+    def describe_events(self, turn: Turn) -> list[Claim]:
+        return [claim for each in self.explainers for claim in each.describe_events(turn)]
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         answers = (each.explain_turn(trace, turn) for each in self.explainers)
         return next((causes for causes in answers if causes is not None), None)
 
-    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> tuple[TraceReport, ...]:
-        return tuple([report for each in self.explainers for report in each.state_reports(trace, node, step)])
+    def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> tuple[TraceReport, ...]:
+        return tuple([report for each in self.explainers for report in each.snapshot_state(trace, node, step)])

@@ -1,16 +1,17 @@
-"""Answers the debugger command `why PATTERN`, and describes the events and node states of one step.
+"""Lists what happened at one step of a trace, for the debugger's output.
 
-A run's *trace* lists its events, which are numbered as *steps*. A *pattern* is a search expression such as
-`role leader`, and a `Hit` is one match of a pattern in the trace (see `patterns`).
-
-An answer is a list of *claims* (checkable statements). It covers the run up to the step at which the question is asked.
-A parameter named `nodes` lists all nodes of the run.
+Each `Claim` is one line, such as "n1 sends RequestVote to n2". A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations
 
 from cluster.causes import claims
-from cluster.causes.claim_builders import claim_of_external_event, claim_of_turn, gap_claim, sent_claims
+from cluster.causes.claim_builders import (
+    build_external_event_claim,
+    build_gap_claim,
+    build_sent_claims,
+    build_turn_or_gap_claim,
+)
 from cluster.causes.claims import Claim
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import describe_message_outcome
@@ -21,9 +22,13 @@ from cluster.telemetry.turns import ExternalEvent, Turn
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [claim_of_external_event(record) for record in trace.events_at(step)]
+    events = [build_external_event_claim(record) for record in trace.events_at(step)]
     for turn in trace.turns_at(step):
-        events += [claim_of_turn(trace, turn), *trace.protocols.event_claims(turn), *sent_claims(trace.protocols, turn)]
+        events += [
+            build_turn_or_gap_claim(trace, turn),
+            *trace.protocols.describe_events(turn),
+            *build_sent_claims(trace.protocols, turn),
+        ]
     return [
         *events,
         *(
@@ -39,11 +44,11 @@ def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
 
     This shows whether a node acknowledged data before it was durable.
     """
-    return [_write_outcome(trace, turn) for turn in trace.turns_at(step) if turn.writes]
+    return [_describe_write_outcome(trace, turn) for turn in trace.turns_at(step) if turn.writes]
 
 
-def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
-    """Describe whether a turn (one node's handling of one input) had its last disk write completed or lost."""
+def _describe_write_outcome(trace: RunTrace, turn: Turn) -> Claim:
+    """Describe whether the turn's last disk write completed or was lost in a crash."""
     token = turn.writes[-1]
     stops = (record for record in trace.events if record.step >= turn.step and isinstance(record.event, ProcessChanged))
     crashed = next((record.step for record in stops if _is_crash_after(trace, record, turn)), None)
@@ -54,7 +59,7 @@ def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
     )
     gap = trace.find_gap(turn.node, turn.step, synced or crashed or trace.last_step)
     if gap is not None:
-        return gap_claim(gap, trace.last_step)
+        return build_gap_claim(gap, trace.last_step)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)
 
 

@@ -188,7 +188,7 @@ def _message_lost(claim: claims.MessageLost) -> str:
 
 @render.register
 def _message_pending(claim: claims.MessagePending) -> str:
-    return f"{_format_route(claim.message)} is {pending_state(claim.message)} at step {claim.until}"
+    return f"{_format_route(claim.message)} is {pending_state(claim.message)} at step {claim.until_step}"
 
 
 def describe_losses(losses: claims.Losses, route: str) -> str:
@@ -228,11 +228,15 @@ def _bug_injected(claim: claims.BugInjected) -> str:
 def _trace_incomplete(claim: claims.TraceIncomplete) -> str:
     period = GAP_PERIOD_TEXTS[claim.cause]
     if claim.cause is GapCause.BEFORE_TRACE:
-        steps = "the node has no trace records" if claim.until is None else f"its trace starts at step {claim.until}"
-    elif claim.until is None:
-        steps = f"after step {claim.after}"
+        steps = (
+            "the node has no trace records"
+            if claim.until_step is None
+            else f"its trace starts at step {claim.until_step}"
+        )
+    elif claim.until_step is None:
+        steps = f"after step {claim.after_step}"
     else:
-        steps = f"between steps {claim.after} and {claim.until}"
+        steps = f"between steps {claim.after_step} and {claim.until_step}"
     return f"the trace does not show what {claim.node} did {period} ({steps})"
 
 

@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from cluster.causes import claims
-from cluster.causes.claim_builders import claim_of_external_event, gap_claim, group_losses
+from cluster.causes.claim_builders import build_external_event_claim, build_gap_claim, group_losses
 from cluster.causes.claims import Claim, Losses
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import NodeId
@@ -57,7 +57,7 @@ def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], u
 def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int) -> list[Claim]:
     """Return a claim for each of `nodes` that has a gap between the two steps. It reports the node's newest gap."""
     return [
-        gap_claim(gap, until_step)
+        build_gap_claim(gap, until_step)
         for node in nodes
         if (gap := trace.find_gap(node, since_step, until_step)) is not None
     ]
@@ -103,7 +103,7 @@ def relevant_fault_claims(
             and event.state != "up"
             and record.step >= since_step
         ):
-            yield claim_of_external_event(record)
+            yield build_external_event_claim(record)
 
 
 def faults_on(

@@ -1,13 +1,11 @@
 """Stores the trace of a run, and indexes it for the debugger's queries, such as "what was n1's term at step 500?"
 
-A run is a sequence of numbered *steps*, such as a message delivery or the start of a fault. The trace records:
-- *Turns*. In a turn, one node handles one input. It may send messages and change its *fields*, such as role or term.
+A run is a sequence of numbered steps. The trace holds, for each step:
+- Turns. In a `Turn`, one node handles one input. It may send messages and change fields such as its role or term.
 - Lost messages.
-- *Events*: faults, process state changes and invariant violations.
-- *Gaps*: periods in which a node's turns were not recorded.
+- External events: faults, process state changes and invariant violations.
 
-Two special kinds of turn report a node's whole state instead of handling an input. A START turn occurs when its process
-starts, and a RECORD turn when tracing begins or resumes on a running process.
+Whenever a process starts, or tracing begins on a running process, a *snapshot turn* gives the node's whole state.
 
 Invariant: the trace only grows, in chronological order, so the result of a query about past steps stays true.
 """
@@ -53,22 +51,17 @@ class TracedMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class Gap(msgspec.Struct, frozen=True, gc=False):
-    """A period that is missing from a node's trace.
-
-    Attributes:
-        after_step: The last step before the gap at which the node's state is known.
-        until_step: The step from which the state is known again, or None if the gap has not ended.
-    """
+    """A period that is missing from a node's trace, between two steps. `resumed_step` is None if it has not ended."""
 
     node: NodeId
     cause: GapCause
-    after_step: int
-    until_step: int | None
+    last_known_step: int
+    resumed_step: int | None
 
     def overlaps(self, since_step: int, until_step: int) -> bool:
         """Check whether the gap may hide turns after `since_step`, up to `until_step`."""
-        has_begun = self.after_step < until_step or self.cause is GapCause.BEFORE_TRACE
-        return has_begun and (self.until_step is None or self.until_step > since_step)
+        has_begun = self.last_known_step < until_step or self.cause is GapCause.BEFORE_TRACE
+        return has_begun and (self.resumed_step is None or self.resumed_step > since_step)
 
 
 class RunTrace:
@@ -94,7 +87,7 @@ class RunTrace:
         self._processes: dict[NodeId, list[tuple[int, str]]] = {}  # step, and state from then on
 
     def add(self, record: Record) -> None:
-        """Append and index the next record."""
+        """Append and index the next turn, loss, external event or start of a gap."""
         if isinstance(record, LostMessage):
             self.losses.append(record)
             self._lost[record.number] = record
@@ -113,7 +106,7 @@ class RunTrace:
         turns = self._turns_of_node.get(node)
         gaps = self._gaps.setdefault(node, [])
         self._writes.pop(node, None)  # the process may have restarted, and tokens start again at 1
-        if not gaps or gaps[-1].until_step is not None:
+        if not gaps or gaps[-1].resumed_step is not None:
             gaps.append(
                 Gap(node, interruption.cause, turns[-1].step, None)
                 if turns
@@ -121,7 +114,7 @@ class RunTrace:
             )
 
     def _close_gap(self, turn: Turn) -> None:
-        """Record that a gap ends at `turn`, a START or RECORD turn, if earlier turns of the node are missing."""
+        """Record that a gap ends at a snapshot turn, if earlier turns of the node are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
         # Turns can be missing although no gap is open: before any RECORD turn, and before a first turn that has durable
@@ -130,8 +123,8 @@ class RunTrace:
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
         self._began_mid_run |= is_first and turn.input_kind == RECORD
         gaps = self._gaps.get(node)
-        if gaps and gaps[-1].until_step is None:
-            gaps[-1] = msgspec.structs.replace(gaps[-1], until_step=turn.step)
+        if gaps and gaps[-1].resumed_step is None:
+            gaps[-1] = msgspec.structs.replace(gaps[-1], resumed_step=turn.step)
 
     def _add_turn(self, turn: Turn) -> None:
         if turn.input_kind in (START, RECORD):
@@ -154,21 +147,21 @@ class RunTrace:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def index(self, kind: type[IndexT]) -> IndexT:
-        """Return the instance of `kind`, a class with which a protocol indexes the turns (see `Explainer.indexes`)."""
+        """Return a protocol's own index of the turns, such as Raft's `LogReplay`. `Explainer.indexes` lists them."""
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
         """Return a copy that starts at `step`, with a snapshot of the nodes and active faults for the earlier part."""
         trimmed = RunTrace(self.protocols)
         trimmed.first_step = step
-        fields = self.protocols.fields
+        fields = self.protocols.state_fields
         for node in nodes:
             trimmed._processes[node] = [(step, self.process_state(node, step))]
             values = [FieldChange(field, initial, self.value(node, field, step)) for field, initial in fields.items()]
             changed = tuple([value for value in values if value.before != value.after])
             last = self.turns_of(node, step)
             if last:
-                reports = self.protocols.state_reports(self, node, step)
+                reports = self.protocols.snapshot_state(self, node, step)
                 trimmed.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
             if last and (gap := self.gap_at(node, step)) is not None:
                 trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))
@@ -262,8 +255,8 @@ class RunTrace:
         return self.find_gap(node, step, step)
 
     def gap_before(self, turn: Turn) -> Gap:
-        """Return the gap that a RECORD turn ends."""
-        return next(gap for gap in self._gaps[turn.node] if gap.until_step == turn.step)
+        """Return the gap that ended when tracing began or resumed with the snapshot turn `turn`."""
+        return next(gap for gap in self._gaps[turn.node] if gap.resumed_step == turn.step)
 
     # ---- causes -------------------------------------------------------------------------------------------------
 
@@ -364,7 +357,7 @@ class RunTrace:
     def _value_set_by(self, turn: Turn | None, field: str) -> Value:
         """Return the value that a turn gave to a field, or the field's initial value if there is no such turn."""
         changed = None if turn is None else turn.change(field)
-        return self.protocols.fields.get(field) if changed is None else changed.after
+        return self.protocols.state_fields.get(field) if changed is None else changed.after
 
 
 def _last_step(records: Sequence[Turn | ExternalEvent]) -> int:

@@ -13,7 +13,7 @@ ReportT = TypeVar("ReportT")
 
 
 def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
-    """Return the reports of one type in a turn."""
+    """Return the reports of one type, such as `VoteDecided`, that the node's protocols emitted in a turn."""
     return [report for report in turn.reports if isinstance(report, kind)]
 
 
@@ -22,14 +22,14 @@ def received_message_id(trace: RunTrace, turn: Turn) -> int:
     return turn.trigger if trace.find_message(turn.trigger) is not None else 0
 
 
-def turns_back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield one node's `turns` (newest first), and stop after the turn in which the process or the tracing started."""
+def take_until_process_start(turns: Iterable[Turn]) -> Iterator[Turn]:
+    """Yield one node's `turns`, given newest first, up to the one in which its process or its tracing started."""
     for turn in turns:
         yield turn
         if turn.input_kind in (START, RECORD):
             return
 
 
-def turns_of_process_back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
+def iter_process_history(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
     """Yield `turn`, then the earlier turns of the same process, newest first."""
-    return turns_back_to_start(chain((turn,), trace.turns_before(turn)))
+    return take_until_process_start(chain((turn,), trace.turns_before(turn)))

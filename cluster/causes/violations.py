@@ -1,7 +1,7 @@
 """Lists the invariant violations in a run's trace, and explains one of them for the debugger's `why violation`.
 
-A *checker* reports a violation with a one-line summary. It may also cite *observations* that prove the violation, such
-as "n1 became leader in term 3". The trace's events are numbered as *steps*.
+A checker reports a violation with a one-line summary. It may add a proof, such as "n1 became leader in term 3" and
+"n2 became leader in term 3".
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import msgspec
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim
-from cluster.causes.explainer import ViolationSubject
+from cluster.causes.explainer import ViolationQuery
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_step
 from cluster.commands.injected_bugs import INJECTED_BUGS
@@ -23,7 +23,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class CitedObservation(Protocol):
-    """An observation: what a checker saw, at which node and when. `check.violation.Observation` implements this."""
+    """One item of a proof: what a checker saw, at which node and when."""
 
     @property
     def node(self) -> NodeId: ...
@@ -34,12 +34,9 @@ class CitedObservation(Protocol):
 
 
 class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation that a checker reported in a run.
+    """The first violation in a lab, which the debugger reads as `DebuggableRun.violation`.
 
-    Attributes:
-        evidence: The checker's one-line summary.
-        observations: The observations that the checker cites.
-        witness: A proof as plain lines of text, which is shown if there are no `observations`.
+    A lab's check event carries only the summary (`evidence`), so the two fields for a proof are empty.
     """
 
     check_name: str
@@ -60,26 +57,23 @@ def explain_violation(
     step: int,
     nodes: Sequence[NodeId],
     injected_bugs: Sequence[str],
-    witnesses: Sequence[claims.Witnessed] = (),
+    proof_claims: Sequence[claims.Witnessed] = (),
 ) -> list[Claim]:
-    """Return the claims (the lines of the answer) that explain a violation reported at `step`.
+    """Return the lines of the answer for a violation that a checker reported at `step`.
 
-    They are, in order:
-    - The checker's summary.
-    - `witnesses`, which are the checker's observations converted to claims.
-    - The causes, according to the protocol (such as Raft) whose invariant was violated, or else the causes of the step.
-    - The run's injected bugs, if there are no `witnesses`.
+    They are, in order: the checker's summary, `proof_claims`, the causes according to the protocol that owns the
+    invariant and, if there is no proof, the run's injected bugs.
     """
     explainer = trace.protocols.explainer_of_invariant(violation.check_name)
-    cited_nodes = [node for node in nodes if any(witness.node == node for witness in witnesses)]
-    subject = ViolationSubject(
-        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if witnesses else None
+    cited_nodes = [node for node in nodes if any(claim.node == node for claim in proof_claims)]
+    query = ViolationQuery(
+        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if proof_claims else None
     )
-    causes = explainer.explain_violation(trace, subject, nodes)
+    causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
     return [
         claims.InvariantViolated(step, violation.check_name, violation.evidence),
-        *witnesses,
+        *proof_claims,
         *(explain_step(trace, step) if causes is None else causes),
-        *(() if witnesses else bugs),
+        *(() if proof_claims else bugs),
     ]

@@ -14,10 +14,10 @@ from functools import partial
 
 from cluster.causes import claims
 from cluster.causes.claim_builders import (
-    claim_of_external_event,
-    claim_of_turn,
-    gap_claim,
-    node_status_claims,
+    build_external_event_claim,
+    build_gap_claim,
+    build_node_status_claims,
+    build_turn_or_gap_claim,
     responsible_fault_id,
     summarize_message,
 )
@@ -41,7 +41,7 @@ def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
     """
     origin = find_causing_turn(trace, turn)
     if origin is not None:
-        return claim_of_turn(trace, origin)
+        return build_turn_or_gap_claim(trace, origin)
     return next((claim for claim in explain_turn(trace, turn)[1:] if claim.step < turn.step), None)
 
 
@@ -55,12 +55,12 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     turns = 0
     while isinstance(current, Turn):
         turns += 1
-        if 0 < trace.protocols.chain_turns_max < turns:
+        if 0 < trace.protocols.causal_chain_turns_max < turns:
             yield claims.ChainCutOff(current.step)
             return
-        yield claim_of_turn(trace, current)
+        yield build_turn_or_gap_claim(trace, current)
         if current.input_kind == RECORD:
-            yield from node_status_claims(trace, current.node, current.step)
+            yield from build_node_status_claims(trace, current.node, current.step)
             return
         if (gap := trace.gap_at(current.node, current.step)) is not None:
             current = gap
@@ -70,7 +70,7 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
         else:
             current = find_causing_turn(trace, current) or _gap_that_hides_cause(trace, current)
     if current is not None:
-        yield gap_claim(current, turn.step)
+        yield build_gap_claim(current, turn.step)
 
 
 # ---- messages --------------------------------------------------------------------------------------------------------
@@ -96,7 +96,7 @@ def find_deciding_turn(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -
     This is usually `sending_turn`. It is an earlier turn if the message had to wait for a disk write.
     """
     for explainer in trace.protocols.explainers:
-        if (decided := explainer.find_decision(trace, sent, sending_turn)) is not None:
+        if (decided := explainer.find_deciding_turn(trace, sent, sending_turn)) is not None:
             return decided
     return (trace.cause_of(sending_turn) or sending_turn) if sending_turn.input_kind == DISK else sending_turn
 
@@ -110,9 +110,9 @@ def describe_message_outcome(trace: RunTrace, message_id: int) -> Claim:
     assert delivery is not None, "the caller knows the message"
     outcome = trace.message_outcome(delivery, trace.last_step)
     if isinstance(outcome, Turn):
-        return claim_of_turn(trace, outcome)
+        return build_turn_or_gap_claim(trace, outcome)
     if isinstance(outcome, Gap):
-        return gap_claim(outcome, trace.last_step)
+        return build_gap_claim(outcome, trace.last_step)
     if outcome is None:
         return claims.MessagePending(
             delivery.sent.step, summarize_message(trace.protocols, delivery.sent), trace.last_step
@@ -149,12 +149,12 @@ def explain_step(trace: RunTrace, step: int) -> list[Claim]:
     turns = sorted(trace.turns_at(step), key=partial(_significance_key, trace))
     if turns:
         return explain_turn(trace, turns[-1])
-    events = [claim_of_external_event(external_event) for external_event in trace.events_at(step)]
+    events = [build_external_event_claim(external_event) for external_event in trace.events_at(step)]
     lost = [loss for loss in trace.losses if loss.step == step]
     return events or (explain_message(trace, lost[0].number) if lost else [])
 
 
 def _significance_key(trace: RunTrace, turn: Turn) -> tuple[bool, bool, bool]:
     """Rank a turn: a change of role first, then a log truncation, then any other effect or protocol event."""
-    has_effects = describe_effects(trace.protocols, turn) or trace.protocols.event_claims(turn)
+    has_effects = describe_effects(trace.protocols, turn) or trace.protocols.describe_events(turn)
     return turn.change("role") is not None, turn.truncated_range is not None, bool(has_effects)

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from cluster.causes import claims
-from cluster.causes.claim_builders import claim_of_external_event
+from cluster.causes.claim_builders import build_external_event_claim
 from cluster.causes.claims import Claim
-from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Hit, Pattern, find_hits, matching_turn, resolve_targets
+from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Hit, Pattern, find_hits, find_matching_turn, resolve_targets
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_message, explain_step, explain_turn
@@ -19,12 +19,16 @@ from cluster.core.types import NodeId
 
 
 def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
-    """Explain the newest match of `pattern` up to `step`. Return an empty list if there is no match."""
+    """Explain the newest match of `pattern` up to `step`. Return an empty list if there is no match.
+
+    The answer lists the match's causes, then the node's current condition if the pattern is only a node name, and then
+    any missing parts of the trace that could hide a newer match.
+    """
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
             return list(dict.fromkeys(own_answer))
     concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
-    answer = _explain_newest_hit(trace, pattern, step)
+    answer = _find_causes_of_newest_match(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
     if pattern.event == ROLE_OR_LEADER_CHANGE:
         answer += _describe_node_condition(trace, pattern.at_nodes[0], nodes, step)
@@ -39,8 +43,7 @@ def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[Node
         yield claims.FaultActive(began_step, node, fault.id, fault.text, step)
 
 
-def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
-    """Build the core of `explain_newest_match`'s answer: the causes of the match, without any further context."""
+def _find_causes_of_newest_match(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     newest: Hit | None = None
     for hit in find_hits(trace, pattern, 0):
         if hit.step > step:
@@ -50,12 +53,12 @@ def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Cl
         return []
     if newest.message and trace.handling_turn(newest.message) is None:  # it was lost
         return explain_message(trace, newest.message)
-    turn = matching_turn(trace, pattern, newest)
+    turn = find_matching_turn(trace, pattern, newest)
     if turn is None:
-        return [claim_of_external_event(external_event) for external_event in trace.events_at(newest.step)]
+        return [build_external_event_claim(external_event) for external_event in trace.events_at(newest.step)]
     return explain_turn(trace, turn)
 
 
-def explain_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
-    """Explain one match of a pattern."""
+def explain_match(trace: RunTrace, hit: Hit) -> list[Claim]:
+    """Explain a match that the caller has already found."""
     return explain_message(trace, hit.message) if hit.message else explain_step(trace, hit.step)

@@ -9,6 +9,8 @@ silence, reaches a threshold. All durations are measured on the observer's clock
 
 from __future__ import annotations
 
+import msgspec
+
 from cluster.causes.claims import Claim
 from cluster.core.types import Micros, NodeId
 
@@ -74,11 +76,11 @@ class StaleHeartbeatCounted(_PairClaim, frozen=True):
     """The detector ended the silence on a message from `sender`, although it had no new heartbeat of `subject`."""
 
     sender: NodeId
-    message: int
+    message_id: int = msgspec.field(name="message")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 class SuspectedBy(Claim, frozen=True):

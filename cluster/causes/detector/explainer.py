@@ -1,9 +1,10 @@
-"""Adds the failure detector to the debugger, for commands such as `why n3 suspected` and `show n1 phi`.
+"""Failure detector support for the debugger, for commands such as `why n3 suspected by n1` and `show n1 phi`.
 
 Users can search for two events: `suspected`, when a node begins to suspect that another is down, and `cleared`, when it
-stops. A search expression such as `n3 suspected by n1` is parsed into a `Pattern`.
+stops.
 
-The answer to a `why` command is a list of *claims*, one per line. `Explainer` documents the overridden methods.
+The base class `Explainer` documents every attribute and method. A `Claim` is one line of an answer, such as "n1 begins
+to suspect n3".
 """
 
 from __future__ import annotations
@@ -18,19 +19,19 @@ from cluster.causes.detector.claims import Suspects
 from cluster.causes.detector.rendering import format_phi_table
 from cluster.causes.detector.state import detector_at, snapshot_claims
 from cluster.causes.detector.suspicions import (
-    explain_conviction,
+    describe_suspicion_changes,
+    explain_all_observers,
+    explain_one_observer,
     explain_phi_reading,
-    explain_recovery,
-    explain_suspected,
-    explain_verdict,
+    explain_suspicion_end,
+    explain_suspicion_start,
     summarize_suspicions,
-    verdict_claims,
 )
-from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
-from cluster.causes.gossip.updates import check_gossip_is_traced, list_unavailable_state
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
+from cluster.causes.gossip.updates import build_no_state_listing, check_gossip_is_traced
 from cluster.causes.pattern_events import EventType
 from cluster.causes.pattern_parser import WordReader, read_targets
-from cluster.causes.patterns import Pattern, find_hits, matching_turn, resolve_targets
+from cluster.causes.patterns import Pattern, find_hits, find_matching_turn, resolve_targets
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.commands.words import invalid_word
@@ -43,12 +44,9 @@ from cluster.telemetry.turns import TraceReport, Turn
 
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
-# `why n3 cleared` asks why a suspicion ended, and `why n3 not suspected` asks why there is none. Both are parsed as the
-# event `CLEARED`, so the second sets `Pattern.value` to this marker.
-NEGATED: Final = "negated"
 
 
-def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
+def _parse_suspicion_pattern(line: WordReader, pattern: Pattern) -> Pattern:
     """Parse the words after the event's name, and return the completed `pattern`.
 
     The accepted forms are `n3 suspected [by NODES]` and `suspected [of] [n3] [by NODES]`.
@@ -56,7 +54,8 @@ def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
     if line.previous == "not":
         if not line.accept(SUSPECTED):
             raise invalid_word(line.take("'suspected'"), "'suspected'", (SUSPECTED,))
-        pattern = replace(pattern, value=NEGATED)
+        # A search finds the same events as `cleared`, but `why` explains the absence of a suspicion, not its end.
+        pattern = replace(pattern, is_negated=True)
     subjects = pattern.at_nodes
     if not subjects and (line.accept("of") or line.next_word not in ("", "by")):
         word = line.take("a node such as n3")
@@ -87,7 +86,7 @@ class DetectorExplainer(Explainer):
             "a node begins to suspect another",
             _starts_or_ends_suspicion,
             aliases=("suspicion", "suspect"),
-            parse_arguments=_read_suspicion,
+            parse_arguments=_parse_suspicion_pattern,
             check_trace=check_gossip_is_traced,
         ),
         EventType(
@@ -95,48 +94,48 @@ class DetectorExplainer(Explainer):
             "a node stops suspecting another",
             _starts_or_ends_suspicion,
             aliases=("not",),
-            parse_arguments=_read_suspicion,
+            parse_arguments=_parse_suspicion_pattern,
             check_trace=check_gossip_is_traced,
         ),
     )
-    state_parts = ("phi",)
+    listing_names = ("phi",)
     invariants = DETECTOR_INVARIANTS
 
-    def event_claims(self, turn: Turn) -> Sequence[Claim]:
-        return verdict_claims(turn)
+    def describe_events(self, turn: Turn) -> Sequence[Claim]:
+        return describe_suspicion_changes(turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         verdicts = reports_of(turn, VerdictChanged)
         if not verdicts:
             return None
-        explain = explain_conviction if verdicts[0].convicted else explain_recovery
+        explain = explain_suspicion_start if verdicts[0].convicted else explain_suspicion_end
         return Causes(explain(trace, turn, verdicts[0].subject))
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
-        negated = pattern.value == NEGATED
+        negated = pattern.is_negated
         if pattern.event not in (SUSPECTED, CLEARED) or not pattern.subjects:
             return None
         if pattern.event == CLEARED and not negated:
-            return _explain_newest_recovery(trace, pattern, step)
+            return _explain_last_cleared(trace, pattern, step)
         answer: list[Claim] = []
         for subject in pattern.subjects:
             if not pattern.at_nodes:
-                answer += explain_suspected(trace, subject, nodes, step, negated=negated)
+                answer += explain_all_observers(trace, subject, nodes, step, negated=negated)
             for observer in resolve_targets(trace, pattern.at_nodes, nodes, step):
                 answer += (
-                    () if observer == subject else explain_verdict(trace, observer, subject, step, negated=negated)
+                    () if observer == subject else explain_one_observer(trace, observer, subject, step, negated=negated)
                 )
         return answer
 
     def explain_violation(
-        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+        self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
         if len(violation.detail.nodes) != 2:
             return None
         observer, subject = violation.detail.nodes
-        explain = explain_phi_reading if violation.invariant == SILENT_SUSPECTED else explain_verdict
+        explain = explain_phi_reading if violation.invariant == SILENT_SUSPECTED else explain_one_observer
         return list(dict.fromkeys(explain(trace, observer, subject, violation.step)))
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
@@ -146,27 +145,27 @@ class DetectorExplainer(Explainer):
         findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
 
-    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+    def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         check_gossip_is_traced(trace)
         view = detector_at(trace, node, step)
         if view is None:
-            return list_unavailable_state(trace, node, step)
+            return build_no_state_listing(trace, node, step)
         if not view.subjects:
             return StateListing([f"{node} monitors no other node"])
         rows = [snapshot_claims(view.step, node, view.subjects[subject]) for subject in sorted_by_number(view.subjects)]
         return StateListing(format_phi_table(rows), [claim for row in rows for claim in row])
 
-    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+    def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
         view = detector_at(trace, node, step)
         return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
 
 
-def _explain_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
+def _explain_last_cleared(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     """Explain the last `cleared` event that matches `pattern`, at or before `step`."""
     hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
-    turn = matching_turn(trace, pattern, hits[-1]) if hits else None
+    turn = find_matching_turn(trace, pattern, hits[-1]) if hits else None
     if turn is None:
         return []
     # One input can end several suspicions. Explain only the first that the pattern asks about.
     ended = [verdict.subject for verdict in reports_of(turn, VerdictChanged) if not verdict.convicted]
-    return explain_recovery(trace, turn, next(subject for subject in ended if subject in pattern.subjects))
+    return explain_suspicion_end(trace, turn, next(subject for subject in ended if subject in pattern.subjects))

@@ -17,18 +17,18 @@ def _format_phi(phi: float | None) -> str:
 
 
 @render.register
-def _suspicion_started(claim: claims.SuspicionStarted) -> str:
+def _render_suspicion_started(claim: claims.SuspicionStarted) -> str:
     return f"{claim.node} suspects {claim.subject} after {format_duration(claim.silence_us)} without a heartbeat"
 
 
 @render.register
-def _suspicion_ended(claim: claims.SuspicionEnded) -> str:
+def _render_suspicion_ended(claim: claims.SuspicionEnded) -> str:
     silence = format_duration(claim.silence_us)
     return f"{claim.node} stops suspecting {claim.subject}: a heartbeat arrives after a silence of {silence}"
 
 
 @render.register
-def _phi_reading(claim: claims.PhiReading) -> str:
+def _render_phi_reading(claim: claims.PhiReading) -> str:
     silence = format_duration(claim.silence_us)
     limit = format_duration(claim.limit_us)
     if claim.phi is None:
@@ -52,7 +52,7 @@ def _phi_reading(claim: claims.PhiReading) -> str:
 
 
 @render.register
-def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
+def _render_arrival_statistics(claim: claims.ArrivalStatistics) -> str:
     deviation = format_duration(claim.std_us)
     if claim.effective_std_us != claim.std_us:
         deviation += f" (raised to the minimum, {format_duration(claim.effective_std_us)})"
@@ -62,13 +62,13 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 
 
 @render.register
-def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
-    source = format_source(claim.sender, claim.message)
+def _render_stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
+    source = format_source(claim.sender, claim.message_id)
     return f"{claim.node} treats {claim.subject}'s heartbeat ({source}) as new, although its counter did not increase"
 
 
 @render.register
-def _suspected_by(claim: claims.SuspectedBy) -> str:
+def _render_suspected_by(claim: claims.SuspectedBy) -> str:
     parts = [f"{claim.subject} is suspected by {format_nodes(claim.observers) or 'no node'}"]
     if claim.unknown and not claim.observers:
         parts[0] = f"none of the traced nodes suspects {claim.subject}"
@@ -80,7 +80,7 @@ def _suspected_by(claim: claims.SuspectedBy) -> str:
 
 
 @render.register
-def _suspects(claim: claims.Suspects) -> str:
+def _render_suspects(claim: claims.Suspects) -> str:
     return f"{claim.node} suspects {format_nodes(claim.subjects)}"
 
 

@@ -4,11 +4,7 @@ In that example, n3 is the *subject*, and each node that monitors it is an *obse
 an observer last received a heartbeat of the subject. The observer's failure detector computes a suspicion level, φ,
 from the silence, and suspects the subject when φ reaches a threshold.
 
-In function names, a *verdict* is whether an observer suspects the subject. A *conviction* is the start of a suspicion,
-and a *recovery* is its end.
-
-An explanation is a list of *claims*, one per line of output. It is built from the trace, which records each *turn* (one
-node's handling of one input) under a step number.
+Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input.
 
 Invariant: all numbers come from the detector's state as recorded at the explained step, so a later change of settings
 does not alter an explanation.
@@ -20,7 +16,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from cluster.causes.claim_builders import claim_of_turn
+from cluster.causes.claim_builders import build_turn_or_gap_claim
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.detector.state import detector_at, snapshot_claims
@@ -34,7 +30,7 @@ from cluster.causes.gossip.heartbeats import (
 from cluster.causes.gossip.updates import settings_change_claims
 from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import received_message_id, reports_of, turns_of_process_back_from
+from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import Froze
 from cluster.core.types import NodeId
@@ -49,7 +45,7 @@ class _Suspicion(msgspec.Struct, frozen=True):
     ended: Turn | None = None
 
 
-def verdict_claims(turn: Turn, subject: NodeId = "") -> list[Claim]:
+def describe_suspicion_changes(turn: Turn, subject: NodeId = "") -> list[Claim]:
     """Return a claim for each suspicion that began or ended in `turn`, optionally only for one `subject`."""
     return [
         (SuspicionStarted if verdict.convicted else SuspicionEnded)(
@@ -87,10 +83,10 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
     return SuspectedBy(step, subject, tuple(observers), tuple(earlier), tuple(unknown))
 
 
-def explain_suspected(
+def explain_all_observers(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """List the observers that suspect `subject`, then explain the verdict of the most relevant observer.
+    """List the observers that suspect `subject`, then apply `explain_one_observer` to the most relevant one.
 
     `negated` means that the question was `why n3 not suspected`.
     """
@@ -103,14 +99,14 @@ def explain_suspected(
             summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
         )
     elif summary.earlier and not negated and not _is_faulty(trace, subject, step):
-        observer = _first_observer_of_newest_outage([suspicions[node] for node in summary.earlier])
+        observer = _first_of_newest_suspicions([suspicions[node] for node in summary.earlier])
         return [summary, *_explain_past_suspicion(trace, suspicions[observer], subject, step)]
     else:
         others = [node for node in nodes if node != subject and node not in summary.observers]
         observer = max(
             others or summary.observers, key=lambda node: _silence_fraction(trace, node, subject, step), default=""
         )
-    return [summary, *(explain_verdict(trace, observer, subject, step, negated=negated) if observer else ())]
+    return [summary, *(explain_one_observer(trace, observer, subject, step, negated=negated) if observer else ())]
 
 
 def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
@@ -119,7 +115,7 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
     return is_cut_off or process_state(trace, subject, step) != "up"
 
 
-def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
+def _first_of_newest_suspicions(suspicions: Sequence[_Suspicion]) -> NodeId:
     """Take the newest suspicion and those that overlap it, and return the observer whose suspicion began first."""
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
@@ -135,7 +131,7 @@ def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: 
     return reading.silence_us / max(1, reading.limit_us)
 
 
-def explain_verdict(
+def explain_one_observer(
     trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False
 ) -> list[Claim]:
     """Explain why `observer` does or does not suspect `subject` after `step`.
@@ -146,11 +142,11 @@ def explain_verdict(
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
     if view is None or subject not in view.subjects:
         past = [] if suspicion is None else _explain_past_suspicion(trace, suspicion, subject, step)
-        return [*_explain_missing_verdict(trace, observer, step), *past]
+        return [*_explain_unknown_observer(trace, observer, step), *past]
     reading, _ = snapshot_claims(view.step, observer, view.subjects[subject])
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
-        return [*_move_faults_first(explain_conviction(trace, suspicion.started, subject)), *hidden]
+        return [*_move_faults_first(explain_suspicion_start(trace, suspicion.started, subject)), *hidden]
     # The suspicion has ended and the subject is healthy, so the question is about that past suspicion.
     if suspicion is not None and not reading.is_suspected and not _is_faulty(trace, subject, step):
         return [*_explain_past_suspicion(trace, suspicion, subject, step), reading]
@@ -161,7 +157,7 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
     """Report the observer's current φ for `subject`, and explain the silence behind it."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
-        return _explain_missing_verdict(trace, observer, step)
+        return _explain_unknown_observer(trace, observer, step)
     last_turn = next(trace.turns_back_from(observer, view.step))
     return [
         *snapshot_claims(view.step, observer, view.subjects[subject]),
@@ -170,8 +166,8 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
     ]
 
 
-def _explain_missing_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
-    """Explain why the observer's verdict is unknown: its process is down, or its trace is incomplete."""
+def _explain_unknown_observer(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
+    """Explain why the observer's state is unknown: its process is down, or its trace is incomplete."""
     if trace.process_state(observer, step) != "down":
         return gap_claims(trace, (observer,), 0, step)
     last_turn = next(trace.turns_back_from(observer, step), None)
@@ -181,14 +177,14 @@ def _explain_missing_verdict(trace: RunTrace, observer: NodeId, step: int) -> li
 
 def _explain_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:
     started = suspicion.started
-    verdict, *causes = explain_conviction(trace, started, subject)
+    start, *causes = explain_suspicion_start(trace, started, subject)
     if suspicion.ended is not None:
-        return _move_faults_first([verdict, *verdict_claims(suspicion.ended, subject), *causes])
+        return _move_faults_first([start, *describe_suspicion_changes(suspicion.ended, subject), *causes])
     # The observer's process ended first, or a gap hides the heartbeat.
     later = [turn for turn in trace.turns_of(started.node, step) if turn.step > started.step]
-    restarts = [claim_of_turn(trace, turn) for turn in later if turn.input_kind == START]
+    restarts = [build_turn_or_gap_claim(trace, turn) for turn in later if turn.input_kind == START]
     hidden = gap_claims(trace, (started.node,), started.step, step)
-    return _move_faults_first([verdict, *restarts[:1], *causes, *hidden])
+    return _move_faults_first([start, *restarts[:1], *causes, *hidden])
 
 
 def _move_faults_first(explanation: list[Claim]) -> list[Claim]:
@@ -196,24 +192,24 @@ def _move_faults_first(explanation: list[Claim]) -> list[Claim]:
     return [explanation[0], *sorted(explanation[1:], key=lambda claim: not isinstance(claim, FaultStarted))]
 
 
-def explain_conviction(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+def explain_suspicion_start(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
     """Explain the suspicion of `subject` that began in `turn`."""
     snapshots = [each for update in reports_of(turn, DetectorUpdate) for each in update.subjects]
     figures = [
         claim for each in snapshots if each.subject == subject for claim in snapshot_claims(turn.step, turn.node, each)
     ]
-    return [*verdict_claims(turn, subject), *figures, *_explain_silence(trace, turn, subject, turn.step)]
+    return [*describe_suspicion_changes(turn, subject), *figures, *_explain_silence(trace, turn, subject, turn.step)]
 
 
-def explain_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+def explain_suspicion_end(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
     """Explain the end of a suspicion in `turn`: the heartbeat that ended it, then why it began."""
     suspicion = _newest_suspicions(trace, subject, turn.step).get(turn.node)
     has_start = suspicion is not None and suspicion.ended is turn
     return [
-        *verdict_claims(turn, subject),
-        *_heartbeat_origin(trace, turn, subject),
+        *describe_suspicion_changes(turn, subject),
+        *_trace_heartbeat(trace, turn, subject),
         *(
-            explain_conviction(trace, suspicion.started, subject)
+            explain_suspicion_start(trace, suspicion.started, subject)
             if suspicion and has_start
             else gap_claims(trace, (turn.node,), 0, turn.step)
         ),
@@ -227,16 +223,16 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
     """
     observer = turn.node
     pauses: list[Claim] = []
-    for arrival in turns_of_process_back_from(trace, turn):
+    for arrival in iter_process_history(trace, turn):
         if isinstance(arrival.input, Froze):
-            pauses.append(claim_of_turn(trace, arrival))
-        if _counts_heartbeat(arrival, subject):
+            pauses.append(build_turn_or_gap_claim(trace, arrival))
+        if _registers_heartbeat(arrival, subject):
             break
-    origin = _heartbeat_origin(trace, arrival, subject) if _counts_heartbeat(arrival, subject) else []
+    origin = _trace_heartbeat(trace, arrival, subject) if _registers_heartbeat(arrival, subject) else []
     hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == RECORD), until_step)
     since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
     return [
-        *settings_change_claims(turns_of_process_back_from(trace, turn)),
+        *settings_change_claims(iter_process_history(trace, turn)),
         *pauses[:1],
         *origin,
         *hidden,
@@ -244,12 +240,12 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
     ]
 
 
-def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
+def _registers_heartbeat(turn: Turn, subject: NodeId) -> bool:
     """Check whether the failure detector registered a heartbeat of `subject` in `turn`."""
     return any(subject in update.arrivals for update in reports_of(turn, DetectorUpdate))
 
 
-def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
+def _trace_heartbeat(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
     """Trace the heartbeat that was received in the turn `arrival` back to `subject`, through the relaying nodes."""
     if new_heartbeat_in(arrival, subject) is not None:
         return list(trace_relay_path(trace, arrival, subject))
@@ -259,7 +255,7 @@ def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[C
         arrival.step, arrival.node, subject, arrival.sender, received_message_id(trace, arrival)
     )
     real = next(
-        (turn for turn in turns_of_process_back_from(trace, arrival) if new_heartbeat_in(turn, subject) is not None),
+        (turn for turn in iter_process_history(trace, arrival) if new_heartbeat_in(turn, subject) is not None),
         None,
     )
     return [stale, *(() if real is None else trace_relay_path(trace, real, subject))]

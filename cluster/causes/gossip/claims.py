@@ -10,13 +10,15 @@ text that is given to one node in order to watch it spread.
 Conventions:
 - Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step".
 - In a claim with both fields, `node` holds a copy of the state that `subject` publishes.
-- `message` is a message id, or 0 if the trace does not record that the message was sent.
-- `selected_message` is the id of the message that the debugger selects for a claim.
+- `message_id` is 0 if the trace does not record that the message was sent.
+- `selected_message_id` is the id of the message that the debugger selects for a claim.
 """
 
 from __future__ import annotations
 
 from enum import StrEnum
+
+import msgspec
 
 from cluster.causes.claims import Claim, Losses
 from cluster.core.types import Micros, NodeId
@@ -42,7 +44,7 @@ class GossipLost(Claim, frozen=True):
     losses: Losses
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.losses.messages[0]
 
 
@@ -51,11 +53,11 @@ class _Reception(Claim, frozen=True):
 
     node: NodeId
     sender: NodeId
-    message: int
+    message_id: int = msgspec.field(name="message")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 # ---- heartbeats ------------------------------------------------------------------------------------------------------
@@ -81,7 +83,7 @@ class HeartbeatSpread(Claim, frozen=True):
     """Compares the newest heartbeat of `subject` that `node` has with those that other nodes have.
 
     Attributes:
-        process: The state of the subject's process: "up", "paused" or "down".
+        process_state: The state of the subject's process: "up", "paused" or "down".
         known: The newest (generation, heartbeat) that `node` has, or None if it has none.
         newest: The subject's own (generation, heartbeat).
         holders: The other running nodes that have a newer heartbeat than `known`.
@@ -89,7 +91,7 @@ class HeartbeatSpread(Claim, frozen=True):
 
     node: NodeId
     subject: NodeId
-    process: str
+    process_state: str = msgspec.field(name="process")
     known: tuple[int, int] | None
     newest: tuple[int, int]
     holders: tuple[NodeId, ...]
@@ -98,7 +100,7 @@ class HeartbeatSpread(Claim, frozen=True):
 # ---- keys ------------------------------------------------------------------------------------------------------------
 
 
-class EndpointView(Claim, frozen=True):
+class EndpointHeld(Claim, frozen=True, tag="endpoint_view"):
     """What `node` knows about `subject`. `keys` lists (key, value), and `tombstones` the deleted keys."""
 
     node: NodeId

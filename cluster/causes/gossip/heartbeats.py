@@ -17,7 +17,7 @@ from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.state import endpoints_at
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import received_message_id, reports_of, turns_of_process_back_from
+from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_trace import GossipUpdate
 from cluster.telemetry.turns import Turn
@@ -40,7 +40,7 @@ def trace_relay_path(trace: RunTrace, arrival_turn: Turn, subject: NodeId) -> It
     while turn.node != subject:
         yield HeartbeatReceived(turn.step, turn.node, turn.sender, received_message_id(trace, turn), subject, *version)
         sending = trace.sending_turn(turn.trigger)
-        earlier = () if sending is None else turns_of_process_back_from(trace, sending)
+        earlier = () if sending is None else iter_process_history(trace, sending)
         source = next((each for each in earlier if new_heartbeat_in(each, subject) is not None), None)
         if source is None or new_heartbeat_in(source, subject) != version:
             yield from gap_claims(trace, (turn.sender,), 0, turn.step)
@@ -64,7 +64,7 @@ def explain_missing_heartbeat(
     known = versions.get(node)
     if subject not in versions or not views[node]:
         unknown = [each for each in (subject, node) if not views.get(each)]
-        obstacles = find_obstacles(trace, (node, subject), lambda each, step: each != node, since_step, until_step)
+        obstacles = find_obstacles(trace, node, (subject,), lambda each, step: each != node, since_step, until_step)
         return [*obstacles, *gap_claims(trace, unknown, 0, until_step)]
     informed = [each for each, version in versions.items() if known is None or version > known]
     holders = [each for each in informed if each != subject and trace.process_state(each, until_step) != "down"]
@@ -72,7 +72,9 @@ def explain_missing_heartbeat(
     process = process_state(trace, subject, until_step)
     return [
         HeartbeatSpread(until_step, node, subject, process, known, versions[subject], tuple(holders)),
-        *find_obstacles(trace, (node, subject), lambda each, step: each in informed, since_step, until_step, receivers),
+        *find_obstacles(
+            trace, node, (subject,), lambda each, step: each in informed, since_step, until_step, receivers
+        ),
     ]
 
 

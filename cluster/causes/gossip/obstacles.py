@@ -29,50 +29,53 @@ _step = attrgetter("step")
 
 def find_obstacles(
     trace: RunTrace,
-    nodes: Sequence[NodeId],
+    node: NodeId,
+    related_nodes: Sequence[NodeId],
     is_informed: IsInformed,
     since_step: int,
     until_step: int,
-    receivers: Collection[NodeId] = (),
+    intended_receivers: Collection[NodeId] = (),
 ) -> list[Claim]:
-    """Return the obstacles between two steps, as lines of a `why` answer: losses first, then a delay, then faults.
+    """Return what kept `node` uninformed between two steps, as lines of a `why` answer: losses, a delay, then faults.
 
     Args:
-        nodes: The nodes to examine for lost gossip and faults, such as n3 and the origin of the rumor that n3 lacks.
-            Only `nodes[0]` is also examined for delayed gossip.
-        receivers: The nodes that should have become informed, by default `nodes`. A lost message is an obstacle only if
-            it could have informed one of them.
+        related_nodes: Other nodes whose lost gossip and faults matter, such as the origin of the rumor.
+        intended_receivers: A lost message counts only if it could have informed one of these nodes. The default is
+            `node` and `related_nodes`.
     """
+    nodes = (node, *related_nodes)
     period = trace.losses[
         bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)
     ]
     messages = [message for lost in period if (message := trace.find_message(lost.number)) is not None]
-    messages = [message for message in messages if _could_inform(message.sent, is_informed, receivers or nodes)]
+    messages = [
+        message for message in messages if _could_inform(message.sent, is_informed, intended_receivers or nodes)
+    ]
     found: list[Claim] = []
     # Report the faults that targeted one of the nodes, and also those that caused the losses.
     faults = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step)}
-    for node in nodes:
-        own = [message for message in messages if node in (message.sent.sender, message.sent.receiver)]
-        messages = [message for message in messages if node not in (message.sent.sender, message.sent.receiver)]
+    for examined in nodes:
+        own = [message for message in messages if examined in (message.sent.sender, message.sent.receiver)]
+        messages = [message for message in messages if examined not in (message.sent.sender, message.sent.receiver)]
         ends = {message.sent.number: (message.sent.sender, message.sent.receiver) for message in own}
         undelivered = classify_undelivered(trace, own, until_step)
         faults |= undelivered.fault_ids
         for step, losses in undelivered.lost:
-            peers = {end for number in losses.messages for end in ends[number]} - {node}
-            found.append(GossipLost(step, node, tuple(sorted_by_number(peers)), losses))
-    delayed = _find_oldest_delayed(trace, nodes[0], is_informed, since_step, until_step)
+            peers = {end for number in losses.messages for end in ends[number]} - {examined}
+            found.append(GossipLost(step, examined, tuple(sorted_by_number(peers)), losses))
+    delayed = _find_oldest_delayed(trace, node, is_informed, since_step, until_step)
     if delayed is not None:
         found.append(MessagePending(delayed.step, summarize_message(trace.protocols, delayed), until_step))
     return [*found, *relevant_fault_claims(trace, nodes, since_step, until_step, faults)]
 
 
-def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collection[NodeId]) -> bool:
-    """Check whether `sent` is gossip between an informed node and an uninformed node that is in `receivers`.
+def _could_inform(sent: SentMessage, is_informed: IsInformed, intended_receivers: Collection[NodeId]) -> bool:
+    """Check whether `sent` is gossip between an informed node and an uninformed node that is in `intended_receivers`.
 
     The direction does not matter, because a gossip exchange needs messages in both directions.
     """
     uninformed = [node for node in (sent.sender, sent.receiver) if not is_informed(node, sent.step)]
-    return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in receivers
+    return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in intended_receivers
 
 
 def _find_oldest_delayed(

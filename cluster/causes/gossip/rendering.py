@@ -35,7 +35,7 @@ def format_source(sender: NodeId, message_id: int) -> str:
 
 
 @render.register
-def _settings_applied(claim: claims.SettingsApplied) -> str:
+def _render_settings_applied(claim: claims.SettingsApplied) -> str:
     if claim.detector == "timeout":
         limits = f"timeout {format_duration(claim.timeout_us)}"
     else:
@@ -45,26 +45,26 @@ def _settings_applied(claim: claims.SettingsApplied) -> str:
 
 
 @render.register
-def _gossip_lost(claim: claims.GossipLost) -> str:
+def _render_gossip_lost(claim: claims.GossipLost) -> str:
     messages = format_count(len(claim.losses.messages), "gossip message")
     cause = format_loss_cause(claim.losses.cause, claim.losses.fault)
     return f"{claim.node} loses {messages} to or from {format_nodes(claim.peers)}: {cause}"
 
 
 @render.register
-def _heartbeat_produced(claim: claims.HeartbeatProduced) -> str:
+def _render_heartbeat_produced(claim: claims.HeartbeatProduced) -> str:
     return f"{claim.node} advances its heartbeat to {claim.heartbeat} (generation {claim.generation})"
 
 
 @render.register
-def _heartbeat_received(claim: claims.HeartbeatReceived) -> str:
-    source = format_source(claim.sender, claim.message)
+def _render_heartbeat_received(claim: claims.HeartbeatReceived) -> str:
+    source = format_source(claim.sender, claim.message_id)
     return f"{claim.node} receives {claim.subject}'s heartbeat {claim.heartbeat} {source}"
 
 
 @render.register
-def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
-    subject = f"{claim.subject} is {'running' if claim.process == 'up' else claim.process}"
+def _render_heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
+    subject = f"{claim.subject} is {'running' if claim.process_state == 'up' else claim.process_state}"
     generation, heartbeat = claim.newest
     if claim.known == claim.newest:
         return f"{subject} and has produced no heartbeat since heartbeat {heartbeat}"
@@ -81,7 +81,7 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
     return f"{subject} and has reached {newest}, but {claim.node} has received {known}; {holders}"
 
 
-def format_endpoint(claim: claims.EndpointView) -> str:
+def format_endpoint(claim: claims.EndpointHeld) -> str:
     """Format a node's gossip state, such as `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
     keys = [f"{escape_controls(key)} = {value!r}" for key, value in claim.keys]
     keys += [f"{escape_controls(key)} deleted" for key in claim.tombstones]
@@ -90,18 +90,18 @@ def format_endpoint(claim: claims.EndpointView) -> str:
 
 
 @render.register
-def _endpoint_view(claim: claims.EndpointView) -> str:
+def _render_endpoint_view(claim: claims.EndpointHeld) -> str:
     whose = "own state" if claim.node == claim.subject else f"copy of {claim.subject}'s state"
     return f"{claim.node}'s {whose}: {format_endpoint(claim)}"
 
 
 @render.register
-def _generation_started(claim: claims.GenerationStarted) -> str:
+def _render_generation_started(claim: claims.GenerationStarted) -> str:
     return f"{claim.node} starts with generation {claim.generation}"
 
 
 @render.register
-def _key_changed(claim: claims.KeyChanged) -> str:
+def _render_key_changed(claim: claims.KeyChanged) -> str:
     is_owner = claim.node == claim.subject
     key = f"its key {claim.key!r}" if is_owner else f"{claim.subject}'s key {claim.key!r}"
     if claim.state is claims.KeyState.ABSENT:
@@ -114,29 +114,29 @@ def _key_changed(claim: claims.KeyChanged) -> str:
 
 
 @render.register
-def _deletion_skipped(claim: claims.DeletionSkipped) -> str:
+def _render_deletion_skipped(claim: claims.DeletionSkipped) -> str:
     received = f"{claim.node} receives {claim.subject}'s state up to version {claim.version}"
-    return f"{received} {format_source(claim.sender, claim.message)}, without the tombstone, and keeps {claim.key!r}"
+    return f"{received} {format_source(claim.sender, claim.message_id)}, without the tombstone, and keeps {claim.key!r}"
 
 
 @render.register
-def _rumour_started(claim: claims.RumourStarted) -> str:
+def _render_rumour_started(claim: claims.RumourStarted) -> str:
     return f"{claim.node} starts the rumor {claim.text!r}"
 
 
 @render.register
-def _rumour_learned(claim: claims.RumourLearned) -> str:
+def _render_rumour_learned(claim: claims.RumourLearned) -> str:
     return f"{claim.node} learns the rumor {claim.text!r} from {claim.sender}"
 
 
 @render.register
-def _rumour_relayed(claim: claims.RumourRelayed) -> str:
+def _render_rumour_relayed(claim: claims.RumourRelayed) -> str:
     waited = "" if claim.waited_us is None else f", {format_duration(claim.waited_us)} after {claim.sender} learned it"
-    return f"{claim.node} learns the rumor {format_source(claim.sender, claim.message)}{waited}"
+    return f"{claim.node} learns the rumor {format_source(claim.sender, claim.message_id)}{waited}"
 
 
 @render.register
-def _rumour_spread(claim: claims.RumourSpread) -> str:
+def _render_rumour_spread(claim: claims.RumourSpread) -> str:
     total = len(claim.reached) + len(claim.missing) + len(claim.unknown)
     missing = f"; it has not reached {format_nodes(claim.missing)}" if claim.missing else ""
     unknown = f"; unknown for {format_nodes(claim.unknown)}" if claim.unknown else ""
@@ -145,6 +145,6 @@ def _rumour_spread(claim: claims.RumourSpread) -> str:
 
 
 @render.register
-def _rumour_arrival(claim: claims.RumourArrival) -> str:
+def _render_rumour_arrival(claim: claims.RumourArrival) -> str:
     outcome = "reaches" if claim.has_arrived else "has not reached"
     return f"the rumor {claim.text!r} {outcome} {claim.node} after {format_duration(claim.delay_us)}"

@@ -19,7 +19,7 @@ from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.updates import settings_change_claims
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import received_message_id, reports_of, turns_back_to_start, turns_of_process_back_from
+from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of, take_until_process_start
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
@@ -136,8 +136,8 @@ def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) 
     return [
         *answer,
         *(() if start is None else (RumourStarted(start.step, start.node, rumour.text),)),
-        *find_obstacles(trace, (node, rumour.origin), rumour.is_known_to, rumour.first_step, step),
-        *settings_change_claims(turns_back_to_start(trace.turns_back_from(node, step))),
+        *find_obstacles(trace, node, (rumour.origin,), rumour.is_known_to, rumour.first_step, step),
+        *settings_change_claims(take_until_process_start(trace.turns_back_from(node, step))),
     ]
 
 
@@ -161,10 +161,9 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
         path.append(RumourStarted(turn.step, turn.node, rumour.text))
     if not infection.sender:
         return path
-    obstacles = find_obstacles(
-        trace, list(dict.fromkeys(relays)), rumour.is_known_to, rumour.first_step, infection.step
-    )
-    return [*path, *obstacles, *settings_change_claims(turns_of_process_back_from(trace, infection))]
+    node, *upstream = dict.fromkeys(relays)
+    obstacles = find_obstacles(trace, node, upstream, rumour.is_known_to, rumour.first_step, infection.step)
+    return [*path, *obstacles, *settings_change_claims(iter_process_history(trace, infection))]
 
 
 def _infection_of_sender(trace: RunTrace, rumour: _Rumour, turn: Turn) -> Turn | None:

@@ -1,22 +1,14 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
-A trace is a sequence of numbered *steps*. It records each *turn*, in which one node handles one input, together with
-the *reports* that the node's protocols emitted in that turn.
-
-Gossip and the failure detector emit reports called *updates*. An update is either a complete snapshot of their state or
-a set of changes. The state at a step is the last snapshot with the later changes applied.
-
-A node's gossip state has one *endpoint* per known node: a copy of that node's heartbeat and keys. For example,
+The state has one *endpoint* per known node: a copy of that node's heartbeat and keys. For example,
 `endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 after step 500.
-
-A *claim* is one statement in the debugger's output.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.gossip.claims import EndpointView
+from cluster.causes.gossip.claims import EndpointHeld
 from cluster.causes.gossip.updates import updates_since_snapshot
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of as reports_of  # MOVED
@@ -38,10 +30,10 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
     }
 
 
-def endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
-    """Build the claim that `endpoint` is part of the gossip state of `node` after `step`."""
+def build_endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointHeld:
+    """Describe an endpoint that `node` holds after `step`, as one line of the debugger's output."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
-    return EndpointView(
+    return EndpointHeld(
         step, node, endpoint.node, endpoint.generation, endpoint.heartbeat, endpoint.max_version, keys, tombstones
     )

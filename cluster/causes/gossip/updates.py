@@ -16,7 +16,7 @@ from cluster.causes.gossip.claims import SettingsApplied
 from cluster.causes.rendering import render
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import reports_of, turns_back_to_start
+from cluster.causes.turn_queries import reports_of, take_until_process_start
 from cluster.core.effects import Retune
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
@@ -42,7 +42,7 @@ def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[
     Return [] if there is no snapshot, or if the node's trace is incomplete after it.
     """
     updates: list[tuple[Turn, UpdateT]] = []
-    for turn in turns_back_to_start(trace.turns_back_from(node, step)):
+    for turn in take_until_process_start(trace.turns_back_from(node, step)):
         for update in reports_of(turn, kind):
             updates.append((turn, update))
             if update.is_complete:
@@ -61,7 +61,7 @@ def settings_change_claims(turns: Iterable[Turn]) -> list[Claim]:
     return []
 
 
-def list_unavailable_state(trace: RunTrace, node: NodeId, step: int) -> StateListing:
+def build_no_state_listing(trace: RunTrace, node: NodeId, step: int) -> StateListing:
     """Build the output of `show` for a node without a known state: it is down, untraced or not yet started."""
     if trace.process_state(node, step) == "down":
         return StateListing([f"{node} is down"])

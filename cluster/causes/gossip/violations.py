@@ -1,12 +1,9 @@
 """Answers `why violation` for the gossip invariants, such as a deleted key that survives on another node.
 
-In gossip, each node publishes its own state, and the other nodes hold *copies* of it (`EndpointSnapshot`). A violation
-concerns two nodes: the *subject*, which published the state, and the *observer*, whose copy is wrong. The answer
-compares the history of the original with that of the copy. Each `Claim` is one line of the answer.
+Each node publishes its own state, and every node holds a *copy* of it (an `EndpointSnapshot`). A violation concerns the
+*owner* of a state and the *holder* of a wrong copy. The answer compares the holder's copy with the owner's own copy.
 
-Where a function takes `node` and `subject`, it examines the copy at `node`, which is the original if they are equal.
-
-A *tombstone* is the record of a deleted key. A *turn* is one node's handling of one input.
+Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -15,11 +12,11 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from cluster.causes.claims import Claim
-from cluster.causes.explainer import ViolationSubject
-from cluster.causes.gossip.claims import DeletionSkipped, EndpointView, GenerationStarted, KeyChanged, KeyState
+from cluster.causes.explainer import ViolationQuery
+from cluster.causes.gossip.claims import DeletionSkipped, EndpointHeld, GenerationStarted, KeyChanged, KeyState
 from cluster.causes.gossip.heartbeats import explain_missing_heartbeat, new_heartbeat_in
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import endpoint_claim, endpoints_at
+from cluster.causes.gossip.state import build_endpoint_claim, endpoints_at
 from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import received_message_id, reports_of
@@ -30,28 +27,28 @@ from cluster.telemetry.gossip_trace import GossipUpdate
 from cluster.telemetry.turns import START, Turn
 
 
-def explain_gossip_violation(trace: RunTrace, violation: ViolationSubject) -> list[Claim] | None:
-    """List the causes of a violation, or return None if it does not name an observer and a subject."""
+def explain_gossip_violation(trace: RunTrace, violation: ViolationQuery) -> list[Claim] | None:
+    """List the causes of a violation, or return None if it does not name a holder and an owner."""
     if len(violation.detail.nodes) != 2:
         return None
-    observer, subject = violation.detail.nodes
+    holder, owner = violation.detail.nodes
     step = violation.step
     if violation.invariant == DELETED_KEYS:
-        return _explain_surviving_key(trace, observer, subject, violation.detail.key, step)
-    views = [claim for node in (observer, subject) for claim in _describe_copy(trace, node, subject, step)]
+        return _explain_surviving_key(trace, holder, owner, violation.detail.key, step)
+    views = [claim for node in (holder, owner) for claim in _describe_copy(trace, node, owner, step)]
     if violation.invariant == MONOTONIC_VERSIONS:
-        return list(dict.fromkeys([*views, *_describe_last_restart(trace, subject, step)]))
-    changes = [turn for turn, _ in _endpoint_history(trace, observer, subject, step)]
+        return list(dict.fromkeys([*views, *_describe_last_restart(trace, owner, step)]))
+    changes = [turn for turn, _ in _list_copy_history(trace, holder, owner, step)]
     since = changes[-1].step if changes else 0
-    return [*views, *explain_missing_heartbeat(trace, observer, subject, since, step)]
+    return [*views, *explain_missing_heartbeat(trace, holder, owner, since, step)]
 
 
-def _describe_copy(trace: RunTrace, node: NodeId, subject: NodeId, step: int) -> list[Claim]:
-    """Describe the copy of the subject's state at `node`, or report that this part of the trace is missing."""
-    endpoints = endpoints_at(trace, node, step)
+def _describe_copy(trace: RunTrace, holder: NodeId, owner: NodeId, step: int) -> list[Claim]:
+    """Describe the copy of the owner's state at `holder`, or report that this part of the trace is missing."""
+    endpoints = endpoints_at(trace, holder, step)
     if not endpoints:
-        return gap_claims(trace, (node,), 0, step)
-    return [endpoint_claim(step, node, endpoints[subject])] if subject in endpoints else []
+        return gap_claims(trace, (holder,), 0, step)
+    return [build_endpoint_claim(step, holder, endpoints[owner])] if owner in endpoints else []
 
 
 def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator[Claim]:
@@ -71,22 +68,22 @@ def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator
             yield from _describe_copy(trace, node, node, last.step)
     peers = [peer for peer in sorted_by_number(trace.nodes) if peer != node]
     copies = [
-        claim for peer in peers for claim in _describe_copy(trace, peer, node, step) if isinstance(claim, EndpointView)
+        claim for peer in peers for claim in _describe_copy(trace, peer, node, step) if isinstance(claim, EndpointHeld)
     ]
     if copies:
         yield max(copies, key=lambda copy: (copy.generation, copy.heartbeat))
 
 
-def _endpoint_history(
-    trace: RunTrace, node: NodeId, subject: NodeId, until_step: int
+def _list_copy_history(
+    trace: RunTrace, holder: NodeId, owner: NodeId, until_step: int
 ) -> list[tuple[Turn, EndpointSnapshot]]:
-    """List the recorded states of the copy at `node`, oldest first, each with the turn that reported it."""
+    """List the recorded states of the copy at `holder`, oldest first, each with the turn that reported it."""
     return [
         (turn, endpoint)
-        for turn in trace.turns_of(node, until_step)
+        for turn in trace.turns_of(holder, until_step)
         for update in reports_of(turn, GossipUpdate)
         for endpoint in update.endpoints
-        if endpoint.node == subject
+        if endpoint.node == owner
     ]
 
 
@@ -97,8 +94,8 @@ def _key_state_and_version(endpoint: EndpointSnapshot, key: str) -> tuple[KeySta
     return KeyState.TOMBSTONE if entry.deleted else KeyState.LIVE, entry.version
 
 
-def _key_changes(trace: RunTrace, node: NodeId, subject: NodeId, key: str, until_step: int) -> list[KeyChanged]:
-    """List the changes of one key in the copy of the subject's state at `node`, oldest first.
+def _key_changes(trace: RunTrace, holder: NodeId, owner: NodeId, key: str, until_step: int) -> list[KeyChanged]:
+    """List the changes of one key in the copy of the owner's state at `holder`, oldest first.
 
     If part of the trace is missing between two recorded values of the key, the time of the change is unknown, and the
     change is omitted.
@@ -106,34 +103,34 @@ def _key_changes(trace: RunTrace, node: NodeId, subject: NodeId, key: str, until
     changes = []
     state = (KeyState.ABSENT, 0)
     known_step = 0
-    for turn, endpoint in _endpoint_history(trace, node, subject, until_step):
+    for turn, endpoint in _list_copy_history(trace, holder, owner, until_step):
         new_state = _key_state_and_version(endpoint, key)
-        if new_state != state and trace.find_gap(node, known_step, turn.step) is None:
-            changes.append(KeyChanged(turn.step, node, subject, key, *new_state))
+        if new_state != state and trace.find_gap(holder, known_step, turn.step) is None:
+            changes.append(KeyChanged(turn.step, holder, owner, key, *new_state))
         state = new_state
         known_step = turn.step
     return changes
 
 
-def _explain_surviving_key(trace: RunTrace, observer: NodeId, subject: NodeId, key: str, step: int) -> list[Claim]:
-    """Explain why `observer` still has a deleted key: who discarded the tombstone, and why the observer missed it."""
-    changes = {node: _key_changes(trace, node, subject, key, step) for node in trace.nodes}
-    deletions = [change for change in changes.get(subject, ()) if change.state is KeyState.TOMBSTONE]
-    answer: list[Claim] = [*changes.get(observer, [])[-1:], *changes.get(subject, [])[-2:]]
+def _explain_surviving_key(trace: RunTrace, holder: NodeId, owner: NodeId, key: str, step: int) -> list[Claim]:
+    """Explain why `holder` still has a deleted key: which node discarded the tombstone, and why `holder` missed it."""
+    changes = {node: _key_changes(trace, node, owner, key, step) for node in trace.nodes}
+    deletions = [change for change in changes.get(owner, ()) if change.state is KeyState.TOMBSTONE]
+    answer: list[Claim] = [*changes.get(holder, [])[-1:], *changes.get(owner, [])[-2:]]
     if not deletions:
         return [
             *answer,
-            *_describe_copy(trace, observer, subject, step),
-            *gap_claims(trace, (subject, observer), 0, step),
+            *_describe_copy(trace, holder, owner, step),
+            *gap_claims(trace, (owner, holder), 0, step),
         ]
     deletion = deletions[-1]
-    history = _endpoint_history(trace, observer, subject, step)
+    history = _list_copy_history(trace, holder, owner, step)
     for (earlier, before), (turn, after) in pairwise(history):
         is_past_deletion = before.max_version < deletion.version <= after.max_version and turn.step > deletion.step
-        is_certain = trace.find_gap(observer, earlier.step, turn.step) is None
+        is_certain = trace.find_gap(holder, earlier.step, turn.step) is None
         if is_past_deletion and is_certain and turn.sender and _key_state_and_version(after, key)[0] is KeyState.LIVE:
             message = received_message_id(trace, turn)
-            answer.append(DeletionSkipped(turn.step, observer, turn.sender, message, subject, key, after.max_version))
+            answer.append(DeletionSkipped(turn.step, holder, turn.sender, message, owner, key, after.max_version))
             answer += [change for change in changes.get(turn.sender, ()) if deletion.step < change.step < turn.step]
             step = turn.step
             break
@@ -143,5 +140,5 @@ def _explain_surviving_key(trace: RunTrace, observer: NodeId, subject: NodeId, k
         return bool(earlier_changes) and earlier_changes[-1].state is KeyState.TOMBSTONE
 
     newest_first = sorted(dict.fromkeys(answer), key=lambda claim: -claim.step)
-    obstacles = find_obstacles(trace, (observer,), has_tombstone, deletion.step, step)
-    return [*newest_first, *obstacles, *gap_claims(trace, (observer,), deletion.step, step)]
+    obstacles = find_obstacles(trace, holder, (), has_tombstone, deletion.step, step)
+    return [*newest_first, *obstacles, *gap_claims(trace, (holder,), deletion.step, step)]

@@ -14,7 +14,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.lab.merging import TraceMerger, WireMessage
+from cluster.causes.lab.in_flight import WireMessage
+from cluster.causes.lab.merging import TraceMerger
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.step_times import StepTimes
@@ -89,17 +90,17 @@ class RecordedRun(LoggedRun):
             step = self.steps_available - self._steps_max // 2
             self._trace = self.trace.trimmed_to(step, self.nodes)
             self.step_times.discard_before(step, keep=[event.step for event in self.trace.events])
-            self._merger.forget_messages_up_to(step)
+            self._merger.in_flight.forget_up_to(step)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""
-        return self._merger.find_in_flight(sender, receiver, message)
+        return self._merger.in_flight.find(sender, receiver, message)
 
     # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 
     @property
     def step_times(self) -> StepTimes:
-        return self._merger.times
+        return self._merger.clock.step_times
 
     @property
     def violation_step(self) -> int:
@@ -107,5 +108,5 @@ class RecordedRun(LoggedRun):
         return (
             0
             if self.violation is None
-            else self.step_at(self._merger.to_trace_time(self.violation.at_us)) or self.steps_available
+            else self.step_at(self._merger.clock.to_trace_time(self.violation.at_us)) or self.steps_available
         )

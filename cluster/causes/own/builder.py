@@ -1,13 +1,8 @@
-"""Builds the debugger's trace for a lab that runs a user's own program.
+"""Builds the debugger's trace for user-supplied nodes, from lab events and the log of the router that relays messages.
 
-Its nodes do not report what they do. The trace is built from the log of the *router*, the process that relays their
-messages, and from lab events such as faults.
-
-The trace is a sequence of numbered *steps*. A step in which a node or a client does something is a *turn*. For example,
-a logged message from n1 to n2 becomes two turns: one in which n1 sends it, and one in which n2 receives it.
-
-Every turn and message in the trace has a *kind*, which is its label. A message's kind is normally the type in its body.
-A *routine* message is one that the debugger's diagram may collapse into a summary row.
+The trace is a sequence of numbered steps. A step at which a node or a client acts is a `Turn`. For example, a logged
+message from n1 to n2 becomes two turns: n1 sends it, and n2 receives it. The trace labels a message with a *kind*,
+which is normally the `type` in its body.
 
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """
@@ -44,14 +39,14 @@ from cluster.text.plaintext import mask_controls
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
 # A turn that receives a message has the message's kind. These are the kinds of other turns.
-SEND_INPUT_KIND: Final = "(send)"  # the turn sends messages
-ROLE_INPUT_KIND: Final = "(role)"  # the turn changes a node's role
+SEND_TURN_KIND: Final = "(send)"  # the turn sends messages
+ROLE_TURN_KIND: Final = "(role)"  # the turn changes a node's role
 # Placeholder kinds for messages.
 NO_TYPE: Final = "(no type)"  # for a message without a type
 OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
-# A message between nodes is routine if its kind was sent this often per node, on average, within `ROUTINE_WINDOW_US`.
-ROUTINE_MESSAGES_PER_NODE: Final = 3
-ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
+# A message kind is frequent, like a heartbeat, if one window has this many messages of it for every node.
+FREQUENT_MESSAGES_PER_NODE: Final = 3
+FREQUENT_WINDOW_US: Final[Micros] = 3 * SECOND
 
 # Kinds that have a special meaning in a trace. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
@@ -61,8 +56,8 @@ _RESERVED_KINDS: Final = (
     turns.DISK,
     turns.TIMER,
     turns.REQUEST,
-    SEND_INPUT_KIND,
-    ROLE_INPUT_KIND,
+    SEND_TURN_KIND,
+    ROLE_TURN_KIND,
 )
 # Maps the router's `MessageRecord.reason` to the trace's `LostMessage.cause`.
 _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
@@ -71,59 +66,55 @@ _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manu
 class TraceBuilder:
     """Appends messages and lab events to `trace`. They must be added in time order.
 
-    `zero_us` is the time at which the lab opened, on the host's monotonic clock. Times in the trace count from it.
-    A `machine_us` parameter is a time on the host's clock.
+    Times named `host_us` are on the host's monotonic clock. Times in the trace count from `opened_host_us`.
     """
 
-    def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
+    def __init__(self, nodes: Sequence[NodeId], opened_host_us: Micros) -> None:
         self.protocols = ObservedProtocols()
         self.trace = RunTrace(self.protocols)
         self.times = StepTimes()
         self.participants = set(nodes)
         self._nodes = frozenset(nodes)
-        self._zero_us = zero_us
+        self._opened_host_us = opened_host_us
         self._recent: dict[tuple[str, bool], deque[Micros]] = {}  # send times, by type and whether lost
         self._faults: dict[int, FaultBegan] = {}
         self._processes: dict[NodeId, str] = {}
         self._is_frozen = False
 
-    def _next_step(self, machine_us: Micros) -> tuple[int, Micros]:
+    def _next_step(self, host_us: Micros) -> tuple[int, Micros]:
         """Allocate the next step, and return its number and its time in the trace."""
-        return self.times.add_step(machine_us - self._zero_us)
+        return self.times.add_step(host_us - self._opened_host_us)
 
     def _add_turn(
         self,
-        machine_us: Micros,
+        host_us: Micros,
         node: str,
         kind: str,
         input: ObservedInput | Tick,
-        trigger: int = 0,
+        received_message_id: int = 0,
         changed: tuple[FieldChange, ...] = (),
     ) -> None:
-        """Add a turn that sends nothing.
-
-        `trigger` is the ID of the message that it receives, or 0. `changed` lists its changes to the node's state.
-        """
-        step, at_us = self._next_step(machine_us)
-        self.trace.add(Turn(step, at_us, node, kind, trigger or -step, input, changed, (), (), ()))
+        """Add a turn that sends nothing. `changed` lists its changes to the node's state."""
+        step, at_us = self._next_step(host_us)
+        self.trace.add(Turn(step, at_us, node, kind, received_message_id or -step, input, changed, (), (), ()))
 
     # ---- messages -----------------------------------------------------------------------------------------------
 
     def add_sent_messages(self, records: Sequence[MessageRecord]) -> None:
-        """Add one turn that sends `records`, which have the same sender, type and cause."""
-        messages = [ObservedMessage(record, self._is_routine(record)) for record in records]
+        """Add one turn that sends `records`: a single message, or the copies of one broadcast."""
+        messages = [ObservedMessage(record, self._is_collapsible(record)) for record in records]
         self._add_send_turn(records[0].sent_us, messages, is_edit=False)
 
-    def _add_send_turn(self, machine_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
+    def _add_send_turn(self, host_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
         """Add a turn that sends `messages`. With `is_edit`, it resends a message whose body an operator has edited."""
-        step, at_us = self._next_step(machine_us)
+        step, at_us = self._next_step(host_us)
         sender = self._register_participant(messages[0].record.sender)
-        kind = self._kind_of(messages[0].record)
+        kind = self._register_kind(messages[0].record)
         sent = [
             SentMessage(
                 message.record.id,
                 step,
-                max(0, message.record.sent_us - self._zero_us),
+                max(0, message.record.sent_us - self._opened_host_us),
                 sender,
                 self._register_participant(message.record.dest),
                 kind,
@@ -132,11 +123,11 @@ class TraceBuilder:
             for message in messages
         ]
         self.trace.add(
-            Turn(step, at_us, sender, SEND_INPUT_KIND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ())
+            Turn(step, at_us, sender, SEND_TURN_KIND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ())
         )
 
     def add_message_update(self, record: MessageRecord) -> None:
-        """Add a message's delivery, loss or edit by an operator, unless the trace already has it."""
+        """Add what is new about a message: an operator's edit of its body, its delivery or its loss."""
         traced = self.trace.find_message(record.id)
         if traced is None:
             # The router logged only the delivery or the loss, so add the turn that sent the message first.
@@ -171,7 +162,7 @@ class TraceBuilder:
         self.participants.add(participant)
         return participant
 
-    def _kind_of(self, record: MessageRecord) -> str:
+    def _register_kind(self, record: MessageRecord) -> str:
         """Return the message's kind, and register the kind if it is new."""
         name = mask_controls(record.type) or NO_TYPE
         if name in _RESERVED_KINDS:
@@ -183,19 +174,19 @@ class TraceBuilder:
             self.protocols.add_kind(MessageKind(name), self.protocols.explainer)
         return name
 
-    def _is_routine(self, record: MessageRecord) -> bool:
-        """Count a new message, and return whether it is routine."""
+    def _is_collapsible(self, record: MessageRecord) -> bool:
+        """Count a new message, and return whether the diagram may collapse it into a summary row."""
         # Always show a message that an operator has sent, held or changed.
         if record.is_manual:
             return False
         # Collapse traffic to or from a client or service. Between nodes, collapse only the frequent types.
         if not (record.sender in self._nodes and record.dest in self._nodes):
             return True
-        key = (self._kind_of(record), record.state == DROPPED)
+        key = (self._register_kind(record), record.state == DROPPED)
         if key not in self._recent:
-            self._recent[key] = deque(maxlen=ROUTINE_MESSAGES_PER_NODE * len(self._nodes))
+            self._recent[key] = deque(maxlen=FREQUENT_MESSAGES_PER_NODE * len(self._nodes))
         times = self._recent[key]
-        is_frequent = len(times) == times.maxlen and record.sent_us - times[0] <= ROUTINE_WINDOW_US
+        is_frequent = len(times) == times.maxlen and record.sent_us - times[0] <= FREQUENT_WINDOW_US
         times.append(record.sent_us)
         return is_frequent
 
@@ -208,22 +199,22 @@ class TraceBuilder:
             case ProcessChanged():
                 self._add_process_change(event)
             case RoleReported():
-                changed = self._role_changes(event.node, event.role, event.term)
-                self._add_turn(event.at_us, event.node, ROLE_INPUT_KIND, RoleInferred(event.reason), changed=changed)
+                changed = self._build_role_changes(event.node, event.role, event.term)
+                self._add_turn(event.at_us, event.node, ROLE_TURN_KIND, RoleInferred(event.reason), changed=changed)
             case FaultBegan():
                 is_new = event.id not in self._faults
                 self._faults[event.id] = event
                 if is_new:
-                    self._add_external(event)
+                    self._add_lab_event_step(event)
             case FaultEnded():
                 self._faults.pop(event.id, None)
-                self._add_external(event)
+                self._add_lab_event_step(event)
             case FreezeChanged():
                 self._is_frozen = event.frozen
             case CheckStatusChanged():
-                self._add_external(event)
+                self._add_lab_event_step(event)
 
-    def _add_external(
+    def _add_lab_event_step(
         self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str = ""
     ) -> None:
         """Add a lab event as a step that is not a turn. `previous_state` is a process's state before its change."""
@@ -240,15 +231,15 @@ class TraceBuilder:
             return
         self._processes[event.node] = event.state
         if previous == "down":
-            changed = self._role_changes(event.node, "follower", 0)
+            changed = self._build_role_changes(event.node, "follower", 0)
             self._add_turn(event.at_us, event.node, turns.START, Tick(), changed=changed)
-        self._add_external(event, previous)
+        self._add_lab_event_step(event, previous)
 
-    def _role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:
+    def _build_role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:
         step = self.times.last_step
         values: dict[str, turns.Value] = {"role": role, "term": term}
         return tuple(FieldChange(field, self.trace.value(node, field, step), value) for field, value in values.items())
 
-    def _find_fault_id(self, kind: str, node: str) -> int:
-        """Return the id of an active fault of this kind on a node, or 0."""
-        return next((each.id for each in self._faults.values() if each.kind == kind and node in each.targets), 0)
+    def _find_fault_id(self, fault_kind: str, node: str) -> int:
+        """Return the id of an active fault on a node, such as a "crash", or 0."""
+        return next((each.id for each in self._faults.values() if each.kind == fault_kind and node in each.targets), 0)

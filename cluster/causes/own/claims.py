@@ -1,14 +1,15 @@
-"""The data types with which the debugger's `why` command explains the behavior of user-supplied nodes.
+"""The data in the debugger's `why` answers for user-supplied nodes (`faultline own`).
 
-A `why` answer consists of *claims*, each of which is one checkable statement about a step of the run. This module
-extends the base types in `cluster.causes.claims`. Those describe a run as *turns*: in each, a node handles one `Input`
-and produces `Effects`.
+A `Claim` is one line of an answer, such as "fault #1 (partition n0) dropped 3 messages, starting with m4". The other
+types are fields of the generic claim `InputHandled`, which says that an `Input` had certain `Effects` at a node.
 
-User-supplied nodes do not report their state. Their claims are based on the log of the *router*, the process that
-relays the nodes' messages and infers the cause of each one. A claim's display text says if a cause is only inferred.
+These nodes do not report their state. The router, which relays their messages, infers causes and roles from the
+traffic. The text of a claim says if a cause is only inferred.
 """
 
 from __future__ import annotations
+
+import msgspec
 
 from cluster.causes.claims import Claim, Effects, Input, MessageSummary
 from cluster.core.types import NodeId
@@ -26,59 +27,52 @@ class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
     is_manual: bool = False
 
 
-class Origin(Input, frozen=True):
-    """The reason why `sender` sent a message.
+class Origin(Input, frozen=True, tag="origin"):
+    """Why `sender` sent the message `message_id`, such as "n1 sends m7 after receiving m5".
 
-    For user-supplied nodes, sending a message counts as a turn of its own. This reason is the input of that turn.
+    The router sees a send as a separate event, so its inferred cause takes the place of the node's input.
 
     Attributes:
-        message: The id of the message that was sent.
-        kind: The kind of cause. It is "edit" if an operator changed the message's body. Otherwise, it is the router's
-            `MessageRecord.cause_kind`, such as "request" for a response to a request, or "timer".
-        cause: The id of the message that caused this one, or 0.
+        kind: "edit" if an operator changed the message's body. Otherwise the router's `MessageRecord.cause_kind`,
+            such as "timer", or "request" if the cause is a request to which the message responds.
+        cause_message_id: The message that caused this one, such as m5, or 0.
     """
 
-    message: int
+    message_id: int = msgspec.field(name="message")
     sender: str
     kind: str
-    cause: int
+    cause_message_id: int = msgspec.field(name="cause")
 
 
 class RoleEvidence(Input, frozen=True):
-    """The input of a turn in which a node's role changed: the observation from which the router inferred the role."""
+    """The observation from which the router inferred a new role, such as "sent append_entries to 2 nodes"."""
 
     evidence: str
 
 
 class Leadership(Effects, frozen=True):
-    """The effect of a role change: the node began or ceased to act as leader. `term` is 0 if its messages have none."""
+    """Whether a node acts as leader, and in which term. `term` is 0 if its messages have none."""
 
     is_leader: bool
     term: int
 
 
 class FaultDropped(Claim, frozen=True):
-    """The claim that a fault dropped messages.
+    """A fault, injected by `command`, dropped `count` traced messages. The first, `message_id`, was lost at `step`."""
 
-    Attributes:
-        fault, command: The fault's id, and the command that injected it.
-        count: The number of traced messages that it dropped.
-        message: The id of the first of them. The claim's `step` is the step at which that message was lost.
-    """
-
-    fault: int
+    fault_id: int = msgspec.field(name="fault")
     command: str
     count: int
-    message: int
+    message_id: int = msgspec.field(name="message")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 class NodeObserved(Claim, frozen=True):
-    """The claim that a node's process is in the state `process`. `leadership` is set if the node acts as leader."""
+    """The state of a node's process, such as "up". `leadership` is set if the node acts as leader."""
 
     node: NodeId
-    process: str
+    process_state: str = msgspec.field(name="process")
     leadership: Leadership | None

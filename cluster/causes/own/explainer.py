@@ -1,12 +1,12 @@
-"""Lets the debugger explain a lab that runs a user's own program, whose nodes can only be *observed* from outside.
+"""Debugger support for user-supplied nodes (`faultline own`), which can only be observed from outside.
 
-The *router*, the process that relays the nodes' messages, infers why each message was sent. This module follows those
-causes. The main kinds of cause are:
+The router, which relays the nodes' messages, infers why each message was sent. `why` follows those causes, mainly:
 - "request": The message is a response, so its cause is the request.
 - "input": The sender had just received another message, which is taken to be the cause.
 - "timer": The message follows no input, so it is attributed to a timer.
 
-A *turn* is one entry of the trace, in which a node receives a message, sends messages or changes its role.
+A `Turn` is a step of the trace at which a node receives a message, sends messages or changes its role. A `Claim` is one
+line of an answer. The base class `Explainer` documents every overridden attribute and method.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim, Handled, MessageSummary, Witnessed
 from cluster.causes.descriptions import format_seconds
-from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
-from cluster.causes.own.rendering import leadership_of
+from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
 from cluster.causes.patterns import Pattern
@@ -74,7 +74,7 @@ class StderrIndex:
 
 
 def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
-    leadership = leadership_of(turn)
+    leadership = find_leadership_change(turn)
     return leadership is not None and leadership.is_leader
 
 
@@ -82,8 +82,9 @@ class ObservedExplainer(Explainer):
     """Answers the debugger's questions from the nodes' messages and stderr output."""
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
-    fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
-    state_parts = ("stderr",)  # the PART in the debugger's `show NODE PART`
+    # The inferred state of a node, with its initial values.
+    state_fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
+    listing_names = ("stderr",)
     indexes = (MessagesByCause,)
 
     def __init__(self) -> None:
@@ -91,6 +92,7 @@ class ObservedExplainer(Explainer):
         self.witness_by_check: dict[str, tuple[str, ...]] = {}  # the lines that prove a check's violation
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        """Add the start of the message's body to `summary`."""
         assert isinstance(payload, ObservedMessage)
         record = payload.record
         body = record.body if len(record.body) <= SUMMARY_CHARS_MAX else f"{record.body[: SUMMARY_CHARS_MAX - 1]}…"
@@ -101,16 +103,18 @@ class ObservedExplainer(Explainer):
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.body_without_ids
 
-    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
+    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+        """Add the inferred cause of a send, or the evidence for a role change."""
         match turn.input:
             case Emitted(message=ObservedMessage(record=record), is_edit=is_edit):
                 kind = "edit" if is_edit else record.cause_kind
-                return replace(handled, input=Origin(record.id, mask_controls(record.sender), kind, record.cause))
+                return replace(claim, input=Origin(record.id, mask_controls(record.sender), kind, record.cause))
             case RoleInferred(evidence=evidence):
-                return replace(handled, input=RoleEvidence(mask_controls(evidence)), effects=leadership_of(turn))
-        return handled
+                return replace(claim, input=RoleEvidence(mask_controls(evidence)), effects=find_leadership_change(turn))
+        return claim
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+    def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+        """Return the turn that received the message which caused `sent`, if any."""
         if not isinstance(sending_turn.input, Emitted) or sending_turn.input.is_edit:
             return None
         record = sending_turn.input.message.record
@@ -129,14 +133,15 @@ class ObservedExplainer(Explainer):
             return Causes((), _cause_if_earlier(cause(record.cause), turn))
         if isinstance(turn.input, RoleInferred) and turn.change("role") and _is_leader(trace, turn.node, turn.step):
             output = _find_first_leader_output(trace, turn)
-            return Causes((), output and (self.find_decision(trace, output.sent[0], output) or output))
+            return Causes((), output and (self.find_deciding_turn(trace, output.sent[0], output) or output))
         return None
 
     def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+        """Return the ids of the messages caused by the message that `turn` received."""
         return trace.index(MessagesByCause).effects.get(turn.trigger, ()) if turn.sender else ()
 
     def explain_violation(
-        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+        self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
         """List the checker's witness, then every fault that dropped messages: any of them may have mattered."""
         losses: dict[int, list[LostMessage]] = {}
@@ -159,8 +164,8 @@ class ObservedExplainer(Explainer):
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
         return (NodeObserved(step, node, process, leadership),)
 
-    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List the last stderr lines of `node` as of `step`, including those written before the trace's next turn."""
+    def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        """List the last lines that `node` wrote to stderr before the first turn after `step`."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
@@ -173,7 +178,7 @@ def _is_leader(trace: RunTrace, node: NodeId, step: int) -> bool:
 def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
     """Find the turn in which a node sent its first message as leader.
 
-    `role_turn` is the slightly later turn in which the router reported the node's new role.
+    The router infers leadership from such messages, so it reports the new role slightly later, in `role_turn`.
     """
     recent = takewhile(lambda turn: role_turn.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(role_turn))
     # The router inferred the role from the last type of message that the node sent. Find its earliest recent use.
@@ -187,10 +192,10 @@ def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
 
 
 class ObservedProtocols(ProtocolSet):
-    """The `ProtocolSet` of an observed lab. It starts with no message kinds, which are added as they are seen."""
+    """The `ProtocolSet` for user-supplied nodes. Message kinds are added as they are seen."""
 
     is_observed = True
-    chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end
+    causal_chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end
 
     def __init__(self) -> None:
         self.explainer = ObservedExplainer()

@@ -1,10 +1,9 @@
-"""Renders the debugger's explanations of a user's own program as English text.
+"""Renders the debugger's `why` answers for user-supplied nodes as English text.
 
-The debugger answers `why` with *claims*, one per line, whose types are in `causes.own.claims`. Each private function
-here formats one of those types. Importing this module registers them with the generic functions of `causes.rendering`.
+Importing this module registers the text of each type in `own.claims` with `causes.rendering`. Some types are whole
+lines, such as `FaultDropped`. Others are phrases within a line, such as "acts as leader" for `Leadership`.
 
-A *turn* is one node's handling of one input. A user's node does not report its role, so whether it is the leader is
-inferred from its messages.
+A `Turn` is one event at one node, such as a change of its role, which the router infers from the node's messages.
 """
 
 from __future__ import annotations
@@ -24,8 +23,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
 
-def leadership_of(turn: Turn) -> Leadership | None:
-    """Return whether the node became or ceased to be the leader in a turn, and in which term. None if neither."""
+def find_leadership_change(turn: Turn) -> Leadership | None:
+    """Return the node's new leadership status if a turn changed it, or else None."""
     role = turn.change("role")
     term = turn.change("term")
     return None if role is None or term is None else Leadership(role.after == "leader", int(term.after or 0))
@@ -33,38 +32,38 @@ def leadership_of(turn: Turn) -> Leadership | None:
 
 def describe_leadership(turn: Turn) -> str:
     """Describe a turn's change of leadership, such as "acts as leader of term 3"."""
-    return describe_effect_list(leadership_of(turn))
+    return describe_effect_list(find_leadership_change(turn))
 
 
 @message_details.register
-def _raw_details(message: RawSummary) -> str:
+def _render_message_details(message: RawSummary) -> str:
     """Return the start of the message's body, marked "manual" if an operator sent or changed the message."""
     return f"{message.body}, manual" if message.is_manual else message.body
 
 
 @pending_state.register
-def _raw_pending_state(message: RawSummary) -> str:
+def _render_pending_state(message: RawSummary) -> str:
     """Describe a message that has been neither received nor lost."""
     return "not delivered yet"  # it may be held or in flight
 
 
 @effect_phrases.register
-def _leadership(effects: Leadership) -> list[str]:
+def _render_leadership(effects: Leadership) -> list[str]:
     if not effects.is_leader:
         return ["no longer acts as leader"]
     return [f"acts as leader of term {effects.term}" if effects.term else "acts as leader"]
 
 
 @input_text.register
-def _role_evidence(input: RoleEvidence, node: NodeId) -> str:
+def _render_role_evidence(input: RoleEvidence, node: NodeId) -> str:
     """Describe the observation from which a node's role was inferred."""
     return f"{node} {input.evidence}"
 
 
 @input_text.register
-def _origin(input: Origin, node: NodeId) -> str:
+def _render_send_cause(input: Origin, node: NodeId) -> str:
     """Describe why a message was sent."""
-    message = f"m{input.message}"
+    message = f"m{input.message_id}"
     match input.kind:
         case "client":
             return f"client {input.sender} sends the request {message}"
@@ -73,21 +72,26 @@ def _origin(input: Origin, node: NodeId) -> str:
         case "edit":
             return f"an operator edits {message}, which {input.sender} sent"
         case "manual":
-            return f"an operator sends {message}" + (f", a copy of m{input.cause}" if input.cause else "")
+            return f"an operator sends {message}" + (
+                f", a copy of m{input.cause_message_id}" if input.cause_message_id else ""
+            )
         case "duplicate":
-            return f"a fault duplicates m{input.cause} as {message}"
-    return f"{input.sender} sends {message}" + (f" after receiving m{input.cause}" if input.cause else "")
+            return f"a fault duplicates m{input.cause_message_id} as {message}"
+    return f"{input.sender} sends {message}" + (
+        f" after receiving m{input.cause_message_id}" if input.cause_message_id else ""
+    )
 
 
 @render.register
-def _fault_dropped(claim: FaultDropped) -> str:
+def _render_fault_dropped(claim: FaultDropped) -> str:
     dropped = format_count(claim.count, "message")
-    return f"fault #{claim.fault} ({display_command(claim.command)}) dropped {dropped}, starting with m{claim.message}"
+    command = display_command(claim.command)
+    return f"fault #{claim.fault_id} ({command}) dropped {dropped}, starting with m{claim.message_id}"
 
 
 @render.register
-def _node_observed(claim: NodeObserved) -> str:
-    """Describe the state of a node's process, and its leadership if it has any."""
-    return f"{claim.node}  {claim.process}" + (
+def _render_node_observed(claim: NodeObserved) -> str:
+    """Describe the state of a node's process, and whether the node acts as leader."""
+    return f"{claim.node}  {claim.process_state}" + (
         f", {describe_effect_list(claim.leadership)}" if claim.leadership else ""
     )

@@ -1,15 +1,7 @@
-"""The claims about Raft: node states, elections and log entries.
+"""The Raft-specific data in the debugger's `why` and `show` output: messages, effects of inputs, and node states.
 
-The debugger's `why` command explains an event with a list of *claims*. A claim is one statement, such as "n2 rejected
-the vote request of n1", that can be checked against the *trace*, the recording of the run. The subclasses of `Claim`
-are the claims. The other types describe their fields.
-
-Conventions:
-- Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step".
-- An entry is *synced* once it is durable on a node's disk.
-- An integer field named `message` is a message id.
-- `selected_message` is the id of the message that the debugger selects for a claim.
-- Section numbers (§) refer to the Raft paper.
+A `Claim` is one line of that output, stored as data. It describes the run just after the step in its `step` field.
+`election_claims` and `entry_claims` have the claims about elections and log entries.
 """
 
 from __future__ import annotations
@@ -77,10 +69,10 @@ class RaftEffects(Effects, frozen=True):
 
 
 class NodeStatus(Claim, frozen=True):
-    """The Raft state of `node`. For a process that is down, the last state that it had."""
+    """The Raft state of `node`. If `process_state` is "down", the last state that it had."""
 
     node: NodeId
-    process: str
+    process_state: str = msgspec.field(name="process")
     role: str
     term: int
     vote: NodeId | None

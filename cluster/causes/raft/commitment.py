@@ -1,21 +1,19 @@
 """Answers the debugger's `why commit INDEX`: why a Raft log entry is or is not committed at a node.
 
-The answer is a list of *claims* (checkable statements). It says whether the entry is committed, which voters have
-*synced* it (written it durably to disk), and which messages failed. If the node previously held other entries at that
-index, the answer ends by explaining how it lost them.
+The answer says whether the entry is committed, which voters have it on disk, and which messages failed. If the node
+previously held other entries at that index, the answer ends by explaining how it lost them.
 
-A *turn* is one node's handling of one input, and a *gap* is a period that is missing from a node's trace. A *step* is
-one numbered event of the trace.
+Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input at some step of the run.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.claim_builders import claim_of_turn, gap_claim
+from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, Handled
 from cluster.causes.raft.configurations import configuration_of_commit, current_configuration
-from cluster.causes.raft.entries import HeldEntry, entries_held_at, log_after
+from cluster.causes.raft.entries import HeldEntry, list_entries_at_index, log_after
 from cluster.causes.raft.entry_claims import (
     CommitLearned,
     CommitNotTraced,
@@ -27,7 +25,7 @@ from cluster.causes.raft.entry_claims import (
     Quorum,
     Removal,
 )
-from cluster.causes.raft.quorums import count_quorum
+from cluster.causes.raft.quorums import count_quorum, has_ever_synced, holds_synced
 from cluster.causes.raft.replication import describe_replication
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
@@ -47,8 +45,8 @@ def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list
     answer = [] if commit_turn is None else list(_explain_commit_advance(trace, commit_turn, index))
     gap = trace.gap_at(node, step)
     if commit_turn is None and gap is not None:
-        answer.append(gap_claim(gap, step))
-    for entry in reversed(entries_held_at(trace, node, index, step)):
+        answer.append(build_gap_claim(gap, step))
+    for entry in reversed(list_entries_at_index(trace, node, index, step)):
         if entry.removal_turn is not None:
             answer += _explain_removal(trace, index, entry, entry.removal_turn)
         elif commit_turn is None and gap is None:
@@ -92,7 +90,7 @@ def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> I
         yield CommitLearned(
             commit_turn.step, commit_turn.node, index, term, _commit_source(commit_turn), commit_turn.sender or None
         )
-        yield claim_of_turn(trace, commit_turn)
+        yield build_turn_or_gap_claim(trace, commit_turn)
     decision = _find_original_commit(trace, index, term, commit_turn.step)
     if decision is not None:
         yield from _describe_leader_commit(trace, decision, index)
@@ -126,9 +124,9 @@ def _find_original_commit(trace: RunTrace, index: int, term: int, until_step: in
 def _describe_leader_commit(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]:
     """Describe a leader's commit, its quorum and the acknowledgements that it had received."""
     term = log_after(trace, turn).term_at(index) or 0
-    quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, at_any_time=True)
+    quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, has_ever_synced)
     yield EntryCommitted(turn.step, turn.node, index, term, quorum)
-    yield claim_of_turn(trace, turn)
+    yield build_turn_or_gap_claim(trace, turn)
     leader_term = trace.int_value(turn.node, "term", turn.step)
     acknowledgements: dict[NodeId, Turn] = {}
     for earlier in trace.turns_before(turn):
@@ -143,12 +141,12 @@ def _describe_leader_commit(trace: RunTrace, turn: Turn, index: int) -> Iterator
         if earlier.change("role") is not None:
             break
     for acknowledgement in sorted(acknowledgements.values(), key=trace.turn_index, reverse=True):
-        yield claim_of_turn(trace, acknowledgement)
-    yield from _gaps_hiding_quorum(trace, turn.node, quorum, turn.step)
+        yield build_turn_or_gap_claim(trace, acknowledgement)
+    yield from _report_gaps_in_quorum(trace, turn.node, quorum, turn.step)
 
 
-def _gaps_hiding_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
-    """Report the gaps that hide the set of voters, or hide whether a voter has synced the entry."""
+def _report_gaps_in_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
+    """Return a claim for each missing part of the trace that prevents determining the quorum."""
     if quorum is None:
         leader = trace.value(node, "leader", step)
         nodes = (node, leader) if isinstance(leader, str) else (node,)
@@ -162,7 +160,7 @@ def _gaps_hiding_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, st
 def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
     """Explain why an entry that a node still holds is not committed there after `step`."""
     node = entry.append_turn.node
-    quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, at_any_time=False)
+    quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, holds_synced)
     obstacle = _find_commit_obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
     yield EntryNotCommitted(step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle)
     if entry.term and (decision := _find_original_commit(trace, index, entry.term, step)) is not None:
@@ -170,7 +168,7 @@ def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: in
             claim for claim in _describe_leader_commit(trace, decision, index) if not isinstance(claim, Handled)
         ]
     yield from describe_replication(trace, index, entry, step)
-    yield from _gaps_hiding_quorum(trace, node, quorum, step)
+    yield from _report_gaps_in_quorum(trace, node, quorum, step)
 
 
 def _find_commit_obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
@@ -188,15 +186,15 @@ def _explain_removal(trace: RunTrace, index: int, entry: HeldEntry, removal_turn
         return  # only the trace's knowledge of the term changed: it may be the same entry
     gap = trace.find_gap(node, entry.append_turn.step, removal_turn.step)
     if gap is not None:
-        yield gap_claim(gap, removal_turn.step)
+        yield build_gap_claim(gap, removal_turn.step)
         return
     if truncated:
         removal = Removal.TRUNCATED
     else:
         removal = Removal.RESTART if removal_turn.input_kind == START else Removal.SNAPSHOT
     until = removal_turn.step - 1
-    quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, at_any_time=True)
+    quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, has_ever_synced)
     yield EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
-    yield claim_of_turn(trace, removal_turn)
+    yield build_turn_or_gap_claim(trace, removal_turn)
     yield from describe_replication(trace, index, entry, until)
-    yield from _gaps_hiding_quorum(trace, node, quorum, until)
+    yield from _report_gaps_in_quorum(trace, node, quorum, until)

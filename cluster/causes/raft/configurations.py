@@ -23,38 +23,39 @@ class LeaderConfiguration(msgspec.Struct, frozen=True):
     membership: Membership
 
 
-def _membership_reports(turn: Turn) -> list[MembershipChanged]:
+def _configuration_reports(turn: Turn) -> list[MembershipChanged]:
     """Return the configurations that the node reported in `turn`."""
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 
 def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration | None:
-    """Return the configuration that a leader used for its commit in `turn`, or None if the trace does not show it."""
+    """Return the configuration that a leader used for its commit in `turn`."""
     role = turn.change("role")
     # A node that became leader in this turn used the first configuration that it reported in the turn.
     if role is not None and role.after == "leader":
-        return next((LeaderConfiguration(turn.node, report.membership) for report in _membership_reports(turn)), None)
+        return next(
+            (LeaderConfiguration(turn.node, report.membership) for report in _configuration_reports(turn)), None
+        )
     # Use the configuration from before the turn: the commit itself can start the next phase of a membership change.
     for earlier in trace.turns_before(turn):
-        if reports := _membership_reports(earlier):
+        if reports := _configuration_reports(earlier):
             known = trace.find_gap(turn.node, earlier.step, turn.step) is None
             return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
     return None
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
-    """Return the newest configuration up to `until_step` of a leader whose term is at most that of `node`.
+    """Return the configuration that applies to `node` after `until_step`.
 
-    Return None if the trace does not show it.
+    This is the newest one that a leader reported. Leaders of terms that `node` has not reached are ignored.
     """
     term = trace.int_value(node, "term", until_step)
     reports = [
         (turn, report)
         for turn in trace.index(LogReplay).reconfigurations
         if turn.step <= until_step
-        for report in _membership_reports(turn)
+        for report in _configuration_reports(turn)
     ]
-    # Use the newest configuration that a leader has reported, ignoring leaders with a higher term than `node`.
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
         return None
@@ -66,13 +67,10 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
     return LeaderConfiguration(turn.node, report.membership)
 
 
-def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
-    """Return zero or one reports: the last one in which the leader `node` stated its configuration, up to `step`.
-
-    There is none if the node is not the leader, or if a gap may hide a newer configuration.
-    """
+def last_configuration_report(trace: RunTrace, node: NodeId, step: int) -> MembershipChanged | None:
+    """Return the configuration that `node` last reported up to `step`, or None if it is not the leader then."""
     newest_first = reversed(trace.index(LogReplay).reconfigurations)
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
     if turn is None or trace.value(node, "role", step) != "leader" or trace.find_gap(node, turn.step, step) is not None:
-        return ()
-    return tuple(_membership_reports(turn)[-1:])
+        return None
+    return next(reversed(_configuration_reports(turn)), None)

@@ -1,6 +1,12 @@
-"""x"""
+"""The claims about Raft elections. A `Claim` is one line of the debugger's `why` answer, stored as data.
+
+Each claim inherits the field `step`, the step of the run that the line refers to, and each docstring starts with an
+example of the line. `selected_message_id` is the message that the debugger highlights for the line.
+"""
 
 from __future__ import annotations
+
+import msgspec
 
 from cluster.causes.claims import Claim, Handled, Losses, MessageSummary
 from cluster.core.raft.reasons import VoteReason
@@ -8,69 +14,78 @@ from cluster.core.types import Micros, NodeId
 
 
 class PeerSilent(Claim, frozen=True):
-    """`node` received `message` from `peer`, then no further Raft message for `silent_us`, up to step `until`.
+    """For example: "n1 receives nothing from n2 for the next 300 ms; 2 messages between them still in flight"
 
-    `losses` are the messages between the two nodes, in both directions, that were lost. `pending` are the ids of the
-    others that had not arrived by then.
+    The silence lasts from `step`, at which `node` received `message_id`, to `until_step`. `losses` and `in_flight_ids`
+    are the Raft messages of that period, in both directions, that were lost or had not arrived yet.
     """
 
     node: NodeId
     peer: NodeId
-    message: int
-    until: int
+    message_id: int = msgspec.field(name="message")
+    until_step: int = msgspec.field(name="until")
     silent_us: Micros
     losses: tuple[Losses, ...]
-    pending: tuple[int, ...]
+    in_flight_ids: tuple[int, ...] = msgspec.field(name="pending")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 class VoteReceived(Claim, frozen=True):
-    """A candidate received a granted vote. `duplicate_of` is the id of an earlier vote from that voter, if any."""
+    """For example: "n1 receives VoteResponse from n2", for a granted vote.
+
+    `duplicate_of` is the message id of an earlier vote from the same voter, if any.
+    """
 
     message: MessageSummary
     duplicate_of: int | None
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.message.id
 
 
 class VoteRejected(Claim, frozen=True):
-    """`node` rejected the vote request `message`. `cause` is the rule that applied, or None if it was not traced."""
+    """For example: "n2 rejects n1's vote request for term 3", or its pre-vote if `pre`.
+
+    `message_id` identifies the request. `reason` is the rule that applied, or None if it was not traced.
+    """
 
     node: NodeId
     candidate: NodeId
     term: int
     pre: bool
-    message: int
-    cause: VoteReason | None
+    message_id: int = msgspec.field(name="message")
+    reason: VoteReason | None = msgspec.field(name="cause")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 class TimerReset(Claim, frozen=True):
-    """The input `cause` reset the election timer, which then ran for `waited_us` and expired at `expired_step`."""
+    """For example: "n2 resets its election timer (expires 180 ms later): n2 receives Heartbeat from n1".
 
-    cause: Handled
+    `reset_by` describes the input that reset the timer at `step`.
+    """
+
+    reset_by: Handled = msgspec.field(name="cause")
     expired_step: int
     waited_us: Micros
 
     @property
-    def selected_message(self) -> int:
-        return self.cause.selected_message
+    def selected_message_id(self) -> int:
+        return self.reset_by.selected_message_id
 
 
-class TimerExpiredBefore(Claim, frozen=True):
-    """The election timer of `node` had already expired `count` times in a row before it expired at step `until`.
+class RepeatedElectionTimeouts(Claim, frozen=True, tag="timer_expired_before"):
+    """For example: "n2's election timer has already expired 3 times in a row without contact with a leader".
 
-    This step is the earliest of those expiries.
+    The first of these `count` timeouts is at `step`. They lead up to the timeout being explained, at `until_step`.
     """
 
     node: NodeId
     count: int
-    until: int
+    until_step: int = msgspec.field(name="until")

@@ -1,16 +1,19 @@
-"""Explains, for the debugger's `why`, why a Raft node timed out, won an election, stepped down or sent a response.
+"""Finds the causes of Raft's role changes and delayed messages, for the debugger's `why` command.
 
-A turn is one node's handling of one input. The results are earlier turns, or claims (the lines of an answer).
+For example, `why role leader` lists the votes that the new leader received, and then the election timeout that started
+its campaign. Each `Claim` is one line of that output.
+
+A `Turn` is one node's handling of one input, and a `Gap` is a period that is missing from a node's trace.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.claim_builders import describe_handled, gap_claim
+from cluster.causes.claim_builders import build_gap_claim, build_turn_claim
 from cluster.causes.claims import Claim, MessageInput
 from cluster.causes.explainer import Causes
-from cluster.causes.raft.election_claims import TimerExpiredBefore, TimerReset, VoteReceived
+from cluster.causes.raft.election_claims import RepeatedElectionTimeouts, TimerReset, VoteReceived
 from cluster.causes.raft.observations import effects_of, is_election_timeout
 from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
 from cluster.causes.trace import Gap, RunTrace
@@ -29,7 +32,7 @@ from cluster.telemetry.turns import DISK, PRE_VOTE_RESPONSE, TIMER, SentMessage,
 
 
 def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
-    """Explain a won election or pre-vote, a step-down or an election timeout. Return None for any other turn."""
+    """Find the direct causes of a won election or pre-vote, a step-down or an election timeout, or return None."""
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
         began = None if turn.change("term") is not None else trace.change_before(turn, "term")
@@ -44,12 +47,11 @@ def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
     return None
 
 
-def find_raft_decision(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-    """Find the turn that decided to send `sent`, if Raft may have deferred sending it until `sending_turn`.
+def find_turn_that_deferred(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+    """Find the turn that decided on a message which was sent only later, in `sending_turn`.
 
-    Raft defers two groups of messages. Return None for all others.
-    - A TimeoutNow (leadership transfer) can be sent after the turn that handled the `transfer` command.
-    - A vote request, vote or acknowledgement can wait for a disk write.
+    A vote request, vote or acknowledgement can wait for a disk write, and a TimeoutNow can follow its `transfer`
+    command with a delay. Return None for all other messages.
     """
     if isinstance(sent.message, TimeoutNow):
         return _find_transfer_command(trace, sent, sending_turn) or sending_turn
@@ -117,7 +119,7 @@ def _earlier_votes(
             ):  # rejections from older terms are ignored
                 counted.pop(vote.voter, None)
             continue
-        received = describe_handled(trace, turn).input
+        received = build_turn_claim(trace, turn).input
         assert isinstance(received, MessageInput), "a vote arrives in a message"
         votes.append(VoteReceived(turn.step, received.message, counted.get(vote.voter)))
         counted.setdefault(vote.voter, received.message.id)
@@ -135,14 +137,14 @@ def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Iterator[Claim]:
         count += 1
         reset = trace.change_before(reset, "election_due_us")
     if count:
-        yield TimerExpiredBefore(first.step, node, count, timeout_turn.step)
+        yield RepeatedElectionTimeouts(first.step, node, count, timeout_turn.step)
         yield from explain_missing_votes(trace, node, first.step, timeout_turn.step)
     if reset is None:
         return
     if isinstance(reset, Gap):
-        yield gap_claim(reset, timeout_turn.step)
+        yield build_gap_claim(reset, timeout_turn.step)
         return
-    yield TimerReset(reset.step, describe_handled(trace, reset), first.step, first.at_us - reset.at_us)
+    yield TimerReset(reset.step, build_turn_claim(trace, reset), first.step, first.at_us - reset.at_us)
     awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
     if reset.input_kind == TIMER:  # the node was leader and stepped down
         yield from list(follow_causes(trace, reset))[1:]

@@ -1,13 +1,7 @@
-"""Looks up the history of a Raft log entry in a trace, for the debugger's `why commit` command.
-
-For example, to explain why entry 21 is not committed, the debugger needs to know which nodes held it, who the voters
-were, and which of them had *synced* it (written it durably to disk).
+"""Looks up the history of a Raft log entry in a trace: which nodes held it, and from when to when.
 
 An entry is identified by index and term, because an index can hold different entries over time. Term 0 means unknown,
-as for an entry that was appended before tracing began.
-
-The trace records each *turn*, in which a node handles one input, under a *step* number. A *gap* is a period missing
-from a node's trace. A leader's *configuration* is the cluster membership, which determines the voters that it counts.
+as for an entry that was appended before tracing began. A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -28,7 +22,7 @@ class HeldEntry(msgspec.Struct, frozen=True):
     Attributes:
         append_turn: The turn in which the node obtained the entry.
         removal_turn: The turn in which the node lost the entry, or None if the entry is still in the log.
-        source: Where the entry came from, or None if a gap in the trace hides that.
+        source: Where the entry came from, or None if that part of the trace is missing.
     """
 
     term: int
@@ -46,7 +40,7 @@ def log_after(trace: RunTrace, turn: Turn) -> LogState:
     )
 
 
-def entries_held_at(trace: RunTrace, node: NodeId, index: int, until_step: int) -> list[HeldEntry]:
+def list_entries_at_index(trace: RunTrace, node: NodeId, index: int, until_step: int) -> list[HeldEntry]:
     """List the entries that `node` held at `index` up to step `until_step`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
@@ -70,7 +64,7 @@ def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | No
 
 
 def first_synced_step(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> int | None:
-    """Return the first step up to `until_step` at which the trace shows the entry synced by `node`."""
+    """Return the first step up to `until_step` at which the trace shows the entry durable on the disk of `node`."""
     return next(
         (state.step for state in trace.index(LogReplay).history(node, until_step) if state.has_synced(index, term)),
         None,
@@ -79,7 +73,7 @@ def first_synced_step(trace: RunTrace, node: NodeId, index: int, term: int, unti
 
 def creation_step(trace: RunTrace, index: int, term: int, until_step: int) -> int:
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
-    entries = (entry for node in trace.nodes for entry in entries_held_at(trace, node, index, until_step))
+    entries = (entry for node in trace.nodes for entry in list_entries_at_index(trace, node, index, until_step))
     return min(
         (entry.append_turn.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL),
         default=0,

@@ -1,4 +1,10 @@
-"""x"""
+"""The claims about a Raft log entry, with which the debugger answers `why commit INDEX`.
+
+A `Claim` is one line of the answer, stored as data. It inherits the field `step`, the step of the run that the line
+refers to. `selected_message_id` is the message that the debugger highlights for the line.
+
+An entry is *synced* once it is durable on a node's disk. Section numbers (§) refer to the Raft paper.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +42,8 @@ class Quorum(msgspec.Struct, frozen=True):
         return all(len(each.synced) >= each.needed for each in self.sets)
 
     @property
-    def missed(self) -> bool:
-        """Whether some set lacks a majority even if all of its unknown voters have the entry."""
+    def is_ruled_out(self) -> bool:
+        """Whether some set certainly lacks a majority. Unknown voters can make both this and `reached` false."""
         return any(len(each.synced) + len(each.unknown) < each.needed for each in self.sets)
 
 
@@ -83,7 +89,7 @@ class _EntryClaim(Claim, frozen=True):
 
 
 class EntryCommitted(_EntryClaim, frozen=True):
-    """The leader `node` committed the entry. `quorum` shows which voters had synced the entry by this step."""
+    """The leader `node` committed the entry. `quorum` shows which voters had synced it by `step`."""
 
     quorum: Quorum | None  # None: the trace does not show the configuration or the entry's term
 
@@ -110,7 +116,7 @@ class EntryNotCommitted(_EntryClaim, frozen=True):
 
 
 class EntryRemoved(_EntryClaim, frozen=True):
-    """The entry left the log of `node`. `quorum` counts the voters that had ever synced it before this step."""
+    """The entry left the log of `node`. `quorum` counts the voters that had ever synced it before `step`."""
 
     removal: Removal
     quorum: Quorum | None
@@ -123,37 +129,34 @@ class EntryAppended(_EntryClaim, frozen=True):
 
 
 class EntryReplicated(_EntryClaim, frozen=True):
-    """`node` accepted the entry in `message`, and first synced it at `synced_step` (None: not by step `until`)."""
+    """`node` accepted the entry in a message, and first synced it at `synced_step` (None: not by `until_step`)."""
 
-    message: int
+    message_id: int = msgspec.field(name="message")
     synced_step: int | None
-    until: int
+    until_step: int = msgspec.field(name="until")
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
 class EntryRejected(_EntryClaim, frozen=True):
-    """`node` rejected `message`, an AppendEntries that carried the entry.
+    """`node` rejected an AppendEntries that carried the entry. `prev_index` is the message's prevLogIndex."""
 
-    `prev_index` is the message's prevLogIndex: the index just before the entries that it carried.
-    """
-
-    message: int
+    message_id: int = msgspec.field(name="message")
     rejection: Rejection
     prev_index: int
 
     @property
-    def selected_message(self) -> int:
-        return self.message
+    def selected_message_id(self) -> int:
+        return self.message_id
 
 
-class EntryLost(_EntryClaim, frozen=True):
-    """Messages that carried the entry to `node` were lost, the first at this step."""
+class EntryMessagesLost(_EntryClaim, frozen=True, tag="entry_lost"):
+    """Messages that carried the entry to `node` were lost, the first at `step`. `losses` has their ids and cause."""
 
     losses: Losses
 
     @property
-    def selected_message(self) -> int:
+    def selected_message_id(self) -> int:
         return self.losses.messages[0]

@@ -1,8 +1,7 @@
-"""Raft support for the debugger, which lets the user search a run's trace and ask why something happened.
+"""Raft support for the debugger: searches such as `role leader`, `why commit 21`, `why rejected` and `show n1 log`.
 
-With it, the user can search for Raft's messages and events, ask why entry 21 was committed (`why commit 21`) or a vote
-was rejected (`why rejected`), and list a node's log (`show n1 log`). The base class `Explainer` documents the
-attributes, the methods and their terms.
+The base class `Explainer` documents every attribute and method. A `Turn` is one node's handling of one input at some
+step of the run, and a `Claim` is one line of an answer.
 """
 
 from __future__ import annotations
@@ -11,13 +10,13 @@ from collections.abc import Callable, Hashable, Sequence
 from typing import ClassVar, cast
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
-from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
+from cluster.causes.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.causes.raft.claims import NonVoter
 from cluster.causes.raft.commitment import explain_commit
-from cluster.causes.raft.configurations import configuration_reports
-from cluster.causes.raft.elections import explain_role_change, find_raft_decision
+from cluster.causes.raft.configurations import last_configuration_report
+from cluster.causes.raft.elections import explain_role_change, find_turn_that_deferred
 from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
@@ -34,18 +33,15 @@ from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, MESSAGE_FIELDS
 
 
 class RaftExplainer(Explainer):
-    """Explains elections, replication and commitment.
-
-    As a run's first explainer, it also explains the violations of any invariant that no other explainer handles.
-    """
+    """Explains elections, replication and commitment, and any violation that no other protocol's explainer handles."""
 
     message_kinds = RAFT_MESSAGES
     message_fields = MESSAGE_FIELDS
     events = RAFT_EVENTS
-    fields: ClassVar = dict(zip(FIELDS, INITIAL_FIELD_VALUES, strict=True))
+    state_fields: ClassVar = dict(zip(FIELDS, INITIAL_FIELD_VALUES, strict=True))
     notable_fields = ("role", "term", "vote", "leader")
     durable_fields = ("term",)
-    state_parts = ("log", "progress", "store")
+    listing_names = ("log", "progress", "store")
     indexes = (LogReplay,)
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
@@ -54,24 +50,24 @@ class RaftExplainer(Explainer):
     def grouping_key(self, sent: SentMessage) -> Hashable:
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
-    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
-        return refine_handled(handled, turn)
+    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+        return refine_handled(claim, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         return explain_role_change(trace, turn)
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+    def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
         """Return the earlier turn in which the node decided to send `sent`, if it had to delay the message."""
-        return find_raft_decision(trace, sent, sending_turn)
+        return find_turn_that_deferred(trace, sent, sending_turn)
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
         """Answer `why commit N` or `why rejected`. Return None to leave the answer to the debugger's default."""
-        if pattern.event == "commit" and pattern.value:
+        if pattern.event == "commit" and pattern.argument:
             # Default to the leader, which decides what is committed.
             targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
-            answer = [claim for node in targets for claim in explain_commit(trace, node, int(pattern.value), step)]
+            answer = [claim for node in targets for claim in explain_commit(trace, node, int(pattern.argument), step)]
             return answer if answer or pattern.at_nodes else None
         if pattern.event == "rejected":
             voters = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else nodes
@@ -79,22 +75,20 @@ class RaftExplainer(Explainer):
             return answer and [*answer, *gap_claims(trace, voters, answer[0].step, step)]
         return None
 
-    def subject_finder(
-        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
-    ) -> Callable[[], tuple[int, str] | None] | None:
-        """For a `why commit N` that is asked too early, return a function that finds the step that appends entry N."""
+    def suggest_step(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int, extend_trace: Callable[[], bool]
+    ) -> SuggestedStep | None:
+        """If `why commit N` is asked before entry N exists, suggest the step that appends it."""
         targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
-        if pattern.event != "commit" or not pattern.value or not targets:
+        if pattern.event != "commit" or not pattern.argument or not targets:
             return None
-
-        def find_append() -> tuple[int, str] | None:
-            appended = first_step_with_entry(trace, targets[0], int(pattern.value))
-            return None if appended is None else (appended, f"{targets[0]} appends entry {pattern.value}")
-
-        return find_append
+        can_extend = True
+        while (appended := first_step_with_entry(trace, targets[0], int(pattern.argument))) is None and can_extend:
+            can_extend = extend_trace()
+        return None if appended is None else SuggestedStep(appended, f"{targets[0]} appends entry {pattern.argument}")
 
     def explain_violation(
-        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+        self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
         return explain_raft_violation(trace, violation, nodes)
 
@@ -108,14 +102,15 @@ class RaftExplainer(Explainer):
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
 
-    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        if part != "log":
-            raise UsageError(f"'{part}' is available only in a simulated run; use 'show NODE log' instead")
+    def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        if name != "log":
+            raise UsageError(f"'{name}' is available only in a simulated run; use 'show NODE log' instead")
         return StateListing(describe_recorded_log(trace, node, step))
 
-    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return a leader's cluster configuration at `step`, which must be kept when earlier steps are discarded."""
-        return configuration_reports(trace, node, step)
+    def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return a leader's cluster configuration, which is the part of its state that `state_fields` do not cover."""
+        report = last_configuration_report(trace, node, step)
+        return () if report is None else (report,)
 
 
 def _is_rejection(sent: SentMessage) -> bool:

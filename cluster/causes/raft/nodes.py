@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from cluster.causes.claim_builders import claim_of_external_event, claim_of_turn
+from cluster.causes.claim_builders import build_external_event_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, ClientRequested
-from cluster.causes.explainer import ViolationSubject
+from cluster.causes.explainer import ViolationQuery
 from cluster.causes.patterns import resolve_targets
 from cluster.causes.raft.observations import node_status, operation_of, requests_of, summarize_operation
 from cluster.causes.raft.silence import explain_silent_peers
@@ -23,7 +23,7 @@ from cluster.telemetry.turns import REQUEST, ExternalEvent
 from cluster.telemetry.violations import ViolationDetail
 
 
-def explain_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
+def explain_raft_violation(trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]) -> list[Claim] | None:
     """List the client requests and node states that explain a violation, or return None for the default explanation."""
     step = violation.step
     if violation.cited_nodes is not None:
@@ -47,7 +47,7 @@ def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[
     for node in nodes:
         process = _last_process_change(trace, node, step)
         if process is not None and trace.process_state(node, step) != "up":
-            answer.append(claim_of_external_event(process))
+            answer.append(build_external_event_claim(process))
     return shorten_chain(answer)
 
 
@@ -88,4 +88,4 @@ def _elections_won(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Itera
     for node in nodes:
         elected = trace.last_change(node, "role", step)
         if elected is not None and trace.value(node, "role", step) == "leader":
-            yield claim_of_turn(trace, elected)
+            yield build_turn_or_gap_claim(trace, elected)

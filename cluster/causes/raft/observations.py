@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.claim_builders import gap_claim
+from cluster.causes.claim_builders import build_gap_claim
 from cluster.causes.claims import (
     ClientInput,
     Handled,
@@ -153,14 +153,14 @@ def node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceI
     """Describe a node's state after `step`. Return `TraceIncomplete` if that part of the trace is missing."""
     gap = trace.gap_at(node, step)
     if gap is not None:
-        return gap_claim(gap, step)
+        return build_gap_claim(gap, step)
     vote = trace.value(node, "vote", step)
     leader = trace.value(node, "leader", step)
     process = trace.process_state(node, step)
     return NodeStatus(
         step=step,
         node=node,
-        process="up" if process == "starting" else process,
+        process_state="up" if process == "starting" else process,
         role=str(trace.value(node, "role", step)),
         term=trace.int_value(node, "term", step),
         vote=vote if isinstance(vote, str) else None,

@@ -46,13 +46,13 @@ def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
 
 
 def _receives_operation(turn: Turn, pattern: Pattern) -> bool:
-    return turn.input_kind == REQUEST and _has_request(turn, _OPERATIONS[pattern.event], pattern.value)
+    return turn.input_kind == REQUEST and _has_request(turn, _OPERATIONS[pattern.event], pattern.argument)
 
 
 def _changes_field(turn: Turn, pattern: Pattern) -> bool:
     """Check whether the state field that the pattern names changed, and to the pattern's value if it has one."""
     changed = turn.change(pattern.event)
-    return changed is not None and pattern.value in ("", str(changed.after))
+    return changed is not None and pattern.argument in ("", str(changed.after))
 
 
 def _commits(turn: Turn, pattern: Pattern) -> bool:
@@ -60,7 +60,7 @@ def _commits(turn: Turn, pattern: Pattern) -> bool:
     changed = turn.change("commit")
     if changed is None:
         return False
-    return not pattern.value or int(changed.before or 0) < int(pattern.value) <= int(changed.after or 0)
+    return not pattern.argument or int(changed.before or 0) < int(pattern.argument) <= int(changed.after or 0)
 
 
 def _decides_vote(turn: Turn, pattern: Pattern) -> bool:

@@ -5,6 +5,8 @@ An entry is identified by index and term. Term 0 means unknown, as for an entry 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from cluster.causes.raft.configurations import LeaderConfiguration
 from cluster.causes.raft.entries import creation_step, first_synced_step
 from cluster.causes.raft.entry_claims import Quorum, VoterSet
@@ -13,47 +15,35 @@ from cluster.causes.trace import RunTrace
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId
 
+# (trace, node, index, term, until_step) -> whether the node counts towards the quorum, or None if that is unknown
+SyncTest = Callable[[RunTrace, NodeId, int, int, int], bool | None]
+
 
 def count_quorum(
-    trace: RunTrace,
-    configuration: LeaderConfiguration | None,
-    index: int,
-    term: int,
-    until_step: int,
-    *,
-    at_any_time: bool,
+    trace: RunTrace, configuration: LeaderConfiguration | None, index: int, term: int, until_step: int, test: SyncTest
 ) -> Quorum | None:
-    """Count the voters that have synced an entry. Return None if the configuration or the entry's term is unknown.
-
-    With `at_any_time`, a voter counts even if it has lost the entry again by `until_step`.
-    """
+    """Count the voters that pass `test`. Return None if the configuration or the entry's term is unknown."""
     if configuration is None or not term:
         return None
     sets = []
     for voters in configuration.membership.voter_sets:
-        synced = {
-            voter: (_has_ever_synced if at_any_time else _holds_synced)(trace, voter, index, term, until_step)
-            for voter in voters
-        }
+        synced = {voter: test(trace, voter, index, term, until_step) for voter in voters}
         known = tuple([voter for voter in voters if synced[voter]])
         unknown = tuple([voter for voter in voters if synced[voter] is None])
         sets.append(VoterSet(voters, known, unknown, majority(len(voters))))
     return Quorum(configuration.leader, tuple(sets))
 
 
-def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
-    """Check whether `node` has the entry on disk after step `until_step`. Return None if the trace does not show it."""
+def holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` still has the entry on disk after `until_step`."""
     if trace.gap_at(node, until_step) is not None:
         return None
     state = trace.index(LogReplay).state_at(node, until_step)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
-def _has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
-    """Check whether `node` synced the entry at any time up to `until_step`.
-
-    Return None if the trace does not show it.
-    """
+def has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` synced the entry by `until_step`, even if it has lost the entry since."""
     if first_synced_step(trace, node, index, term, until_step) is not None:
         return True
     created = creation_step(trace, index, term, until_step)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.claim_builders import gap_claim
+from cluster.causes.claim_builders import build_gap_claim
 from cluster.causes.raft.descriptions import describe_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.rendering import render
@@ -26,7 +26,7 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     """List a node's newest entries after `step`, each marked as committed, on disk or in memory."""
     gap = trace.gap_at(node, step)
     if gap is not None:
-        return [render(gap_claim(gap, step))]
+        return [render(build_gap_claim(gap, step))]
     first, last, commit, durable = (
         int(trace.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )

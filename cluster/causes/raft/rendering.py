@@ -55,7 +55,7 @@ def format_entry_range(first: int, last: int) -> str:
 
 
 @message_details.register
-def _message_details(message: claims.RaftMessageSummary) -> str:
+def _render_message_details(message: claims.RaftMessageSummary) -> str:
     term = f"term {message.term}"
     if message.candidate_log is not None:
         return f"{term}, last index {message.candidate_log[0]} (term {message.candidate_log[1]})"
@@ -108,7 +108,7 @@ def _describe_vote_reason(cause: VoteReason | None) -> str:
 
 
 @effect_phrases.register
-def _raft_effects(effects: claims.RaftEffects) -> list[str]:
+def _render_raft_effects(effects: claims.RaftEffects) -> list[str]:
     phrases = [_describe_role_change(effects.role)]
     if effects.follows is not None:
         phrases.append(f"follows {effects.follows}")
@@ -121,25 +121,25 @@ def _raft_effects(effects: claims.RaftEffects) -> list[str]:
 
 
 @effect_reasons.register
-def _rejection_reasons(effects: claims.RaftEffects) -> str:
+def _render_rejection_reasons(effects: claims.RaftEffects) -> str:
     return "".join([_describe_vote_reason(vote.cause) for vote in effects.votes if not vote.granted])
 
 
 @input_text.register
-def _timer(input: claims.RaftTimerInput, node: NodeId) -> str:
+def _render_timer(input: claims.RaftTimerInput, node: NodeId) -> str:
     return f"{node}'s election timer expires" if input.election else f"{node}'s timer fires"
 
 
 @render.register
-def _non_voter(claim: claims.NonVoter) -> str:
+def _render_non_voter(claim: claims.NonVoter) -> str:
     if claim.role == "learner":
         return f"{claim.node} is a learner: it replicates the log, but does not vote or start elections"
     return f"{claim.node} is not a Raft member: it takes part only in gossip and failure detection"
 
 
 @render.register
-def _node_status(claim: claims.NodeStatus) -> str:
-    process = {"up": "", "down": "is down, was "}.get(claim.process, f"is {claim.process}, ")
+def _render_node_status(claim: claims.NodeStatus) -> str:
+    process = {"up": "", "down": "is down, was "}.get(claim.process_state, f"is {claim.process_state}, ")
     vote = f", voted for {claim.vote}" if claim.vote else ""
     follows = f", follows {claim.leader}" if claim.leader not in (None, claim.node) else ""
     synced = "" if claim.durable_index == claim.last_index else f", synced index {claim.durable_index}"
@@ -148,16 +148,16 @@ def _node_status(claim: claims.NodeStatus) -> str:
 
 
 @render.register
-def _peer_silent(claim: election_claims.PeerSilent) -> str:
+def _render_peer_silent(claim: election_claims.PeerSilent) -> str:
     parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
     parts += [describe_losses(losses, "between them") for losses in claim.losses]
-    if claim.pending:
-        parts.append(f"{format_count(len(claim.pending), 'message')} between them still in flight")
+    if claim.in_flight_ids:
+        parts.append(f"{format_count(len(claim.in_flight_ids), 'message')} between them still in flight")
     return "; ".join(parts)
 
 
 @render.register
-def _vote_received(claim: election_claims.VoteReceived) -> str:
+def _render_vote_received(claim: election_claims.VoteReceived) -> str:
     if claim.duplicate_of is None:
         return describe_reception(claim.message)
     original = f"m{claim.duplicate_of}" if claim.duplicate_of else "an earlier vote"
@@ -165,21 +165,21 @@ def _vote_received(claim: election_claims.VoteReceived) -> str:
 
 
 @render.register
-def _vote_rejected(claim: election_claims.VoteRejected) -> str:
+def _render_vote_rejected(claim: election_claims.VoteRejected) -> str:
     request = "pre-vote" if claim.pre else "vote request"
     return (
-        f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_describe_vote_reason(claim.cause)}"
+        f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_describe_vote_reason(claim.reason)}"
     )
 
 
 @render.register
-def _timer_reset(claim: election_claims.TimerReset) -> str:
-    reset = f"{claim.cause.node} resets its election timer (expires {claim.waited_us // MS} ms later)"
-    return f"{reset}: {render(claim.cause)}"
+def _render_timer_reset(claim: election_claims.TimerReset) -> str:
+    reset = f"{claim.reset_by.node} resets its election timer (expires {claim.waited_us // MS} ms later)"
+    return f"{reset}: {render(claim.reset_by)}"
 
 
 @render.register
-def _timer_expired_before(claim: election_claims.TimerExpiredBefore) -> str:
+def _render_repeated_election_timeouts(claim: election_claims.RepeatedElectionTimeouts) -> str:
     times = "once" if claim.count == 1 else f"{claim.count} times in a row"
     return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
 
@@ -209,8 +209,8 @@ def _describe_quorum(quorum: entry_claims.Quorum | None) -> str:
 
 
 @render.register
-def _entry_committed(claim: entry_claims.EntryCommitted) -> str:
-    unsafe = " WITHOUT A QUORUM" if claim.quorum is not None and claim.quorum.missed else ""
+def _render_entry_committed(claim: entry_claims.EntryCommitted) -> str:
+    unsafe = " WITHOUT A QUORUM" if claim.quorum is not None and claim.quorum.is_ruled_out else ""
     return (
         f"leader {claim.node} commits {_format_entry(claim.index, claim.term)}{unsafe}: "
         f"{_describe_quorum(claim.quorum)}"
@@ -218,7 +218,7 @@ def _entry_committed(claim: entry_claims.EntryCommitted) -> str:
 
 
 @render.register
-def _commit_learned(claim: entry_claims.CommitLearned) -> str:
+def _render_commit_learned(claim: entry_claims.CommitLearned) -> str:
     entry = _format_entry(claim.index, claim.term)
     if claim.source is EntrySource.DISK:
         return f"{entry} is committed at {claim.node}, which starts from a snapshot containing the entry"
@@ -228,13 +228,13 @@ def _commit_learned(claim: entry_claims.CommitLearned) -> str:
 
 
 @render.register
-def _commit_not_traced(claim: entry_claims.CommitNotTraced) -> str:
+def _render_commit_not_traced(claim: entry_claims.CommitNotTraced) -> str:
     entry = _format_entry(claim.index, claim.term)
     return f"{entry} was committed at {claim.node} {GAP_PERIOD_TEXTS[claim.cause]}, so the trace does not show how"
 
 
 @render.register
-def _entry_not_committed(claim: entry_claims.EntryNotCommitted) -> str:
+def _render_entry_not_committed(claim: entry_claims.EntryNotCommitted) -> str:
     text = (
         f"{_format_entry(claim.index, claim.term)} is not committed at {claim.node}: {_describe_quorum(claim.quorum)}"
     )
@@ -244,34 +244,34 @@ def _entry_not_committed(claim: entry_claims.EntryNotCommitted) -> str:
 
 
 @render.register
-def _entry_removed(claim: entry_claims.EntryRemoved) -> str:
+def _render_entry_removed(claim: entry_claims.EntryRemoved) -> str:
     removal = _REMOVAL_TEXTS[claim.removal].format(entry=_format_entry(claim.index, claim.term))
     return f"{claim.node} {removal}: {'' if claim.quorum is None else 'it had been '}{_describe_quorum(claim.quorum)}"
 
 
 @render.register
-def _entry_appended(claim: entry_claims.EntryAppended) -> str:
+def _render_entry_appended(claim: entry_claims.EntryAppended) -> str:
     return f"{claim.node} {_SOURCE_TEXTS[claim.source].format(entry=_format_entry(claim.index, claim.term))}"
 
 
 @render.register
-def _entry_replicated(claim: entry_claims.EntryReplicated) -> str:
+def _render_entry_replicated(claim: entry_claims.EntryReplicated) -> str:
     synced = (
-        f"has not synced it by step {claim.until}"
+        f"has not synced it by step {claim.until_step}"
         if claim.synced_step is None
         else f"syncs it at step {claim.synced_step}"
     )
-    return f"{claim.node} accepts entry {claim.index} in m{claim.message} and {synced}"
+    return f"{claim.node} accepts entry {claim.index} in m{claim.message_id} and {synced}"
 
 
 @render.register
-def _entry_rejected(claim: entry_claims.EntryRejected) -> str:
+def _render_entry_rejected(claim: entry_claims.EntryRejected) -> str:
     reason = _REJECTION_TEXTS[claim.rejection].format(prev_index=claim.prev_index)
-    return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {reason}"
+    return f"{claim.node} rejects entry {claim.index} in m{claim.message_id}: {reason}"
 
 
 @render.register
-def _entry_lost(claim: entry_claims.EntryLost) -> str:
+def _render_entry_messages_lost(claim: entry_claims.EntryMessagesLost) -> str:
     first, *others = claim.losses.messages
     messages = f"m{first} and {len(others)} more" if others else f"m{first}"
     cause = format_loss_cause(claim.losses.cause, claim.losses.fault)

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.claim_builders import claim_of_turn, gap_claim, summarize_message
+from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim, summarize_message
 from cluster.causes.claims import Claim, MessagePending
-from cluster.causes.raft.entries import HeldEntry, creation_step, entries_held_at, first_synced_step, log_after
+from cluster.causes.raft.entries import HeldEntry, creation_step, first_synced_step, list_entries_at_index, log_after
 from cluster.causes.raft.entry_claims import (
     EntryAppended,
-    EntryLost,
+    EntryMessagesLost,
     EntryRejected,
     EntryReplicated,
     EntrySource,
@@ -32,41 +32,39 @@ def describe_replication(trace: RunTrace, index: int, entry: HeldEntry, until_st
     node = entry.append_turn.node
     gap = trace.find_gap(node, entry.append_turn.step - 1, entry.append_turn.step)
     if gap is not None:
-        yield gap_claim(gap, until_step)
+        yield build_gap_claim(gap, until_step)
     elif entry.source is not None and _is_newly_appended(trace, index, entry):
         yield EntryAppended(entry.append_turn.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
-            yield claim_of_turn(trace, entry.append_turn)
+            yield build_turn_or_gap_claim(trace, entry.append_turn)
     faults: set[int] = set()
     for follower, deliveries in _messages_with_entry(trace, index, entry, until_step).items():
         outcomes = list(_describe_deliveries(trace, follower, index, entry.term, deliveries, until_step))
-        faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, EntryLost)}
+        faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, EntryMessagesLost)}
         yield from outcomes
     yield from relevant_fault_claims(trace, (), until_step, until_step, faults)
 
 
 def _is_newly_appended(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
-    """Check whether the node certainly obtained the entry in the turn `entry.append_turn`, and did not already hold it.
-
-    If the trace lacks the term of this entry or of the one that it replaced, the two may be the same entry.
-    """
+    """Check whether the node certainly did not hold the entry before `entry.append_turn`."""
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
     previous = next(
         (
             held
-            for held in entries_held_at(trace, entry.append_turn.node, index, entry.append_turn.step)
+            for held in list_entries_at_index(trace, entry.append_turn.node, index, entry.append_turn.step)
             if held.removal_turn is entry.append_turn
         ),
         None,
     )
+    # If either term is unknown, the entry may be the same as the one that it seems to replace.
     return previous is None or bool(previous.term and entry.term)
 
 
 def _messages_with_entry(
     trace: RunTrace, index: int, entry: HeldEntry, until_step: int
 ) -> dict[NodeId, list[TracedMessage]]:
-    """Map each follower to the messages in which the holder of an entry sent it."""
+    """Map each follower to the messages in which the node that holds `entry` sent it."""
     found: dict[NodeId, list[TracedMessage]] = {}
     for turn in trace.turns_of(entry.append_turn.node, until_step):
         for sent in turn.sent if turn.step >= entry.append_turn.step else ():
@@ -106,11 +104,11 @@ def _describe_deliveries(
         yield from gap_claims(trace, (follower,), arrivals[0].step, until_step)
     missing = classify_undelivered(trace, deliveries, until_step)
     for step, losses in missing.lost:
-        yield EntryLost(step, follower, index, term, losses)
+        yield EntryMessagesLost(step, follower, index, term, losses)
     for delivery in deliveries:
         if missing.pending[:1] == (delivery.sent.number,):
             yield MessagePending(delivery.sent.step, summarize_message(trace.protocols, delivery.sent), until_step)
-    yield from [gap_claim(gap, until_step) for gap in missing.gaps]
+    yield from [build_gap_claim(gap, until_step) for gap in missing.gaps]
 
 
 def _describe_acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until_step: int) -> list[Claim]:
@@ -119,7 +117,7 @@ def _describe_acceptance(trace: RunTrace, turn: Turn, index: int, term: int, unt
         trace, (turn.node,), creation_step(trace, index, term, until_step), until_step if synced is None else synced
     )
     if gaps:
-        return [claim_of_turn(trace, turn), *gaps]
+        return [build_turn_or_gap_claim(trace, turn), *gaps]
     return [EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until_step)]
 
 
@@ -127,7 +125,7 @@ def _describe_rejection(trace: RunTrace, turn: Turn, index: int, term: int) -> C
     """Return the claim for an AppendEntries that did not give the follower the entry, with the reason if known."""
     rejection = _find_rejection_reason(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
-        return claim_of_turn(trace, turn)
+        return build_turn_or_gap_claim(trace, turn)
     return EntryRejected(
         turn.step, turn.node, index, term, turn.trigger, rejection, _received_append_entries(turn).prev_index
     )

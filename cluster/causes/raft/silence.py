@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from cluster.causes.claim_builders import claim_of_turn, gap_claim
+from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
 from cluster.causes.raft.election_claims import PeerSilent
 from cluster.causes.raft.observations import effects_of
@@ -39,7 +39,7 @@ def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Tur
     for turn in trace.turns_of(peer, until_turn.step):
         # The leader may have stepped down before its last, delayed message arrived.
         if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
-            yield claim_of_turn(trace, turn)
+            yield build_turn_or_gap_claim(trace, turn)
             break
     yield from gap_claims(trace, (node, peer), begin, until_turn.step)
     yield from relevant_fault_claims(
@@ -109,7 +109,7 @@ def explain_missing_votes(trace: RunTrace, node: NodeId, since_step: int, until_
     missing = classify_undelivered(trace, deliveries, until_step)
     for step, losses in missing.lost:
         yield TrafficLost(step, node, None, losses)
-    yield from [gap_claim(gap, until_step) for gap in missing.gaps]
+    yield from [build_gap_claim(gap, until_step) for gap in missing.gaps]
     yield from relevant_fault_claims(trace, (), until_step, until_step, missing.fault_ids)
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.claim_builders import claim_of_turn, gap_claim
+from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim
 from cluster.causes.raft.election_claims import VoteRejected
 from cluster.causes.trace import Gap, RunTrace
@@ -48,4 +48,7 @@ def _explain_rejection(trace: RunTrace, turn: Turn, report: VoteDecided) -> list
     changed = None if field is None else trace.change_before(turn, field)
     if changed is None:
         return [rejected]
-    return [rejected, gap_claim(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(trace, changed)]
+    return [
+        rejected,
+        build_gap_claim(changed, turn.step) if isinstance(changed, Gap) else build_turn_or_gap_claim(trace, changed),
+    ]

@@ -78,7 +78,7 @@ def verify_heartbeat_produced(claim, facts):
 @verifies(gossip_claims.HeartbeatReceived)
 def verify_heartbeat_received(claim, facts):
     def check(turn):
-        check_received(claim.message, claim.sender, turn, facts)
+        check_received(claim.message_id, claim.sender, turn, facts)
         check_heartbeat_advanced(claim, claim.subject, turn)
 
     require_turn(claim, facts, check)
@@ -89,7 +89,7 @@ def verify_heartbeat_spread(claim, facts):
     def heartbeat_at(node):
         return facts.truth.gossip(node, claim.step).heartbeat(claim.subject)
 
-    require_equal(claim.process, facts.truth.process(claim.subject, claim.step), "the subject's process")
+    require_equal(claim.process_state, facts.truth.process(claim.subject, claim.step), "the subject's process")
     require_equal(
         (claim.known, claim.newest), (heartbeat_at(claim.node), heartbeat_at(claim.subject)), "the heartbeats"
     )
@@ -98,7 +98,7 @@ def verify_heartbeat_spread(claim, facts):
     require_nodes(claim.holders, holders, facts, "the holders")
 
 
-@verifies(gossip_claims.EndpointView)
+@verifies(gossip_claims.EndpointHeld)
 def verify_endpoint_view(claim, facts):
     endpoint = facts.truth.gossip(claim.node, claim.step).endpoints.get(claim.subject)
     require(endpoint is not None, "the node does not know the subject")
@@ -148,7 +148,7 @@ def verify_deletion_skipped(claim, facts):
     deletions = [version for state, version in states if state == "tombstone"]
 
     def check(turn):
-        check_received(claim.message, claim.sender, turn, facts)
+        check_received(claim.message_id, claim.sender, turn, facts)
         require_equal(key_state(turn.gossip, claim.subject, claim.key)[0], "live", "the key")
         require_equal(claim.version, turn.gossip.endpoints[claim.subject].version, "the version")
         before = turn.gossip_before.endpoints[claim.subject].version
@@ -193,7 +193,7 @@ def verify_rumour_learned(claim, facts):
 def verify_rumour_relayed(claim, facts):
     def check(turn):
         require(is_infection(turn, claim.text), "the node did not learn the rumor")
-        message = check_received(claim.message, claim.sender, turn, facts)
+        message = check_received(claim.message_id, claim.sender, turn, facts)
         if claim.waited_us is None:
             require(facts.has_gap(claim.sender), "the sender's infection was traced")
         else:
@@ -311,7 +311,7 @@ def verify_arrival_statistics(claim, facts):
 @verifies(detector_claims.StaleHeartbeatCounted)
 def verify_stale_heartbeat_counted(claim, facts):
     def check(turn):
-        check_received(claim.message, claim.sender, turn, facts)
+        check_received(claim.message_id, claim.sender, turn, facts)
         require(claim.subject in turn.counted_heartbeats, "the detector counted no heartbeat")
         require_equal(
             turn.gossip.heartbeat(claim.subject), turn.gossip_before.heartbeat(claim.subject), "the heartbeat"

@@ -233,7 +233,7 @@ def form_of(asked):
             if asked.step is None
             else "step"
         )
-    if asked.pattern.event == "commit" and asked.pattern.value:
+    if asked.pattern.event == "commit" and asked.pattern.argument:
         return "commit index"
     return "lost" if asked.pattern.lost else asked.pattern.event
 
@@ -286,7 +286,7 @@ def quorum_situations(claim, step, truth):
     if any(each.unknown for each in quorum.sets):
         yield "voter unknown"
     if isinstance(claim, entry_claims.EntryCommitted):
-        if quorum.missed:
+        if quorum.is_ruled_out:
             require(truth.setup.mistakes, f"a correct commit is accused: {claim}")
             yield "commit without a quorum"
         if newest_configuration(truth, claim.node, step)[1].voter_sets != tuple(each.voters for each in quorum.sets):
@@ -307,7 +307,7 @@ def check_verdict(asked, answer, step, facts):
     ):
         return
     turns = facts.truth.turns_until(asked.pattern.at_nodes[0], step)
-    index = int(asked.pattern.value)
+    index = int(asked.pattern.argument)
     if any(turn.after.commit >= index for turn in turns):
         expected = entry_claims.EntryCommitted | entry_claims.CommitLearned
     else:

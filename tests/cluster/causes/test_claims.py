@@ -15,7 +15,7 @@ from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.patterns import MESSAGE, ROLE_OR_LEADER_CHANGE, event_types
-from cluster.causes.raft import commitment, entries, entry_claims
+from cluster.causes.raft import commitment, configurations, entry_claims, replication
 from cluster.causes.reasons import render_reasons
 from cluster.core.detect.phi import DETECTORS
 from cluster.sim.setup import Setup
@@ -258,7 +258,7 @@ def test_every_false_quorum_count_is_caught(sample):
 @pytest.mark.exhaustive
 def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
     def newest_configuration(trace, turn):
-        return entries.current_configuration(trace, turn.node, trace.last_step)
+        return configurations.current_configuration(trace, turn.node, trace.last_step)
 
     monkeypatch.setattr(commitment, "configuration_of_commit", newest_configuration)
     with pytest.raises(FalseClaim, match=r"the configuration is|the leader is"):
@@ -270,7 +270,7 @@ def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
     def accepted(trace, turn, index, term):
         return entry_claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)
 
-    monkeypatch.setattr(commitment, "_describe_rejection", accepted)
+    monkeypatch.setattr(replication, "_describe_rejection", accepted)
     with pytest.raises(FalseClaim, match="did not accept"):
         check_runs(SAMPLE, 200)
 

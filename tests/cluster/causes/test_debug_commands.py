@@ -30,7 +30,7 @@ from cluster.commands import model
 from cluster.core.errors import UsageError
 from tests.cluster.causes.runs import PARTITIONED, traced_run
 
-LEADS = Pattern(text="role leader of n4", event="role", value="leader", at_nodes=("n4",))
+LEADS = Pattern(text="role leader of n4", event="role", argument="leader", at_nodes=("n4",))
 
 
 @pytest.mark.parametrize(
@@ -42,15 +42,15 @@ LEADS = Pattern(text="role leader of n4", event="role", value="leader", at_nodes
         ("877", GoTo(RunPosition("step", 877))),
         ("to step 877", GoTo(RunPosition("step", 877))),
         ("to 20 s", GoTo(RunPosition("time", 20_000_000))),
-        ("find leader of n4", Find(Pattern(text="leader of n4", event="role", value="leader", at_nodes=("n4",)))),
+        ("find leader of n4", Find(Pattern(text="leader of n4", event="role", argument="leader", at_nodes=("n4",)))),
         ("find MsgApp", Find(Pattern(text="MsgApp", event="message", kinds=("AppendEntries",)))),
         ("why n4", Why(pattern=Pattern(text="n4", event="becomes", at_nodes=("n4",)))),
-        ("find n4 candidate", Find(Pattern(text="n4 candidate", event="role", value="candidate", at_nodes=("n4",)))),
+        ("find n4 candidate", Find(Pattern(text="n4 candidate", event="role", argument="candidate", at_nodes=("n4",)))),
         (
             "to n4 commit 21",
             GoTo(
                 RunPosition(
-                    "pattern", pattern=Pattern(text="n4 commit 21", event="commit", value="21", at_nodes=("n4",))
+                    "pattern", pattern=Pattern(text="n4 commit 21", event="commit", argument="21", at_nodes=("n4",))
                 )
             ),
         ),
@@ -62,16 +62,17 @@ LEADS = Pattern(text="role leader of n4", event="role", value="leader", at_nodes
             "TO  Role  leader of N4",
             GoTo(
                 RunPosition(
-                    "pattern", pattern=Pattern(text="Role leader of N4", event="role", value="leader", at_nodes=("n4",))
+                    "pattern",
+                    pattern=Pattern(text="Role leader of N4", event="role", argument="leader", at_nodes=("n4",)),
                 )
             ),
         ),
         ("step", MoveBySteps(1)),
         ("step 20", MoveBySteps(20)),
         ("back 3", MoveBySteps(-3)),
-        ("find commit 21", Find(Pattern(text="commit 21", event="commit", value="21"))),
-        ("find get k0 of n4", Find(Pattern(text="get k0 of n4", event="get", value="k0", at_nodes=("n4",)))),
-        ("find fault #2", Find(Pattern(text="fault #2", event="fault", value="2"))),
+        ("find commit 21", Find(Pattern(text="commit 21", event="commit", argument="21"))),
+        ("find get k0 of n4", Find(Pattern(text="get k0 of n4", event="get", argument="k0", at_nodes=("n4",)))),
+        ("find fault #2", Find(Pattern(text="fault #2", event="fault", argument="2"))),
         ("why", Why()),
         ("why m906", Why(message=906)),
         ("why 877", Why(step=877)),

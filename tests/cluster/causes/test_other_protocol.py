@@ -43,15 +43,15 @@ class TokenRing(Explainer):
     message_kinds = (MessageKind("Token"),)
     message_fields = ("lap",)
     events = (EventType("acquired", "a node gets the token", lambda turn, pattern: turn.change("lap") is not None),)
-    fields = {"lap": 0}  # noqa: RUF012
-    state_parts = ("ring",)
+    state_fields = {"lap": 0}  # noqa: RUF012
+    listing_names = ("ring",)
 
     def explain_turn(self, trace, turn):
         if turn.sender:
             return Causes([TokenAcquired(turn.step, turn.node, turn.change("lap").after)], trace.cause_of(turn))
         return None
 
-    def list_state(self, trace, node, part, step):
+    def build_listing(self, trace, node, part, step):
         return StateListing([f"lap {trace.value(node, 'lap', step)}"])
 
 

@@ -143,7 +143,7 @@ def test_message_received_in_a_gap_is_neither_lost_nor_in_flight():
     recording.run.add_event(ProcessChanged(recording.at_us(1_500), receiver, "down", 7, 1, "SIGKILL"))
     recording.run.merge_until(1 << 60)
     outcome = recording.ask(f"why m{recording.run.trace.turns[-1].sent[0].number}")[0]
-    assert (type(outcome), outcome.node, outcome.cause, outcome.until) == (
+    assert (type(outcome), outcome.node, outcome.cause, outcome.until_step) == (
         claims.TraceIncomplete,
         receiver,
         GapCause.TRACING_OFF,

@@ -12,7 +12,7 @@ from cluster.causes.questions import writes_submitted_at
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.commitment import explain_commit
-from cluster.causes.raft.entries import entries_held_at
+from cluster.causes.raft.entries import list_entries_at_index
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.raft.observations import effects_of
@@ -81,7 +81,7 @@ def test_election_is_explained_by_votes_timer_and_partition():
     won, _, _, _, expired, reset, lost, fault = answer
     assert (won.step, won.input.message.id, won.effects.role.after) == (second.step, second.trigger, "leader")
     assert (expired.input, expired.effects.role.after) == (raft_claims.RaftTimerInput(election=True), "precandidate")
-    assert (reset.cause.input.message.sender, reset.expired_step) == (first.node, expired.step)
+    assert (reset.reset_by.input.message.sender, reset.expired_step) == (first.node, expired.step)
     assert (lost.node, lost.peer, lost.losses.cause, lost.losses.fault) == (first.node, second.node, "cut", 1)
     assert fault.fault == 1
 
@@ -106,7 +106,9 @@ def test_direct_cause_of_a_vote_is_its_request():
     for won in election_wins(trace):
         steps = [won]
         while (back := direct_cause(trace, steps[-1])) is not None:
-            steps.append(next(turn for turn in trace.turns_at(back.step) if back.selected_message in (0, turn.trigger)))
+            steps.append(
+                next(turn for turn in trace.turns_at(back.step) if back.selected_message_id in (0, turn.trigger))
+            )
         candidate = won.node
         assert [(turn.node, turn.input_kind) for turn in steps[:3]] == [
             (candidate, VOTE_RESPONSE),
@@ -149,7 +151,7 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     first, second = election_wins(trace)
     answer = explain_step(trace, second.step)
     (reset,) = of_type(answer, election_claims.TimerReset)
-    assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
+    assert (reset.reset_by.input.message.kind, reset.reset_by.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
         claim.step
         for claim in of_type(answer, claims.Handled)
@@ -181,7 +183,7 @@ def test_repeated_timeouts_are_counted():
         if turn.input_kind == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
     ]
     answer = explain_step(trace, asks[3].step)
-    assert answer[1] == election_claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
+    assert answer[1] == election_claims.RepeatedElectionTimeouts(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
 
 
@@ -198,7 +200,7 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
             rejected, changed = explain_newest_rejection(trace, (turn.node,), turn.step)
             assert rejected.step == turn.step
             assert any(
-                one.node == turn.node and one.change(FIELD_BY_RULE[rejected.cause.code])
+                one.node == turn.node and one.change(FIELD_BY_RULE[rejected.reason.code])
                 for one in trace.turns_at(changed.step)
             )
 
@@ -218,7 +220,7 @@ def test_entry_behind_a_partition_lists_each_follower():
     )
     assert answer[1].source is entry_claims.EntrySource.PROPOSAL
     assert [claim.node for claim in of_type(answer, entry_claims.EntryReplicated) if claim.synced_step] == ["n2"]
-    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, entry_claims.EntryLost)] == [
+    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, entry_claims.EntryMessagesLost)] == [
         ("n3", 1),
         ("n4", 1),
         ("n5", 1),
@@ -281,7 +283,7 @@ def test_commit_without_a_quorum_is_flagged():
         Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
     )
     answers = [explain_commit(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
-    unsafe = [claim for claim in of_type(answers, entry_claims.EntryCommitted) if claim.quorum.missed]
+    unsafe = [claim for claim in of_type(answers, entry_claims.EntryCommitted) if claim.quorum.is_ruled_out]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)
 
@@ -292,7 +294,7 @@ def test_entry_has_the_term_of_the_real_log(seed):
     for node, host in course.world.hosts.items():
         log = host.replica.raft.log
         for index in range(log.first_index, log.last_index + 1, 3):
-            present = entries_held_at(trace, node, index, course.world.steps)[-1]
+            present = list_entries_at_index(trace, node, index, course.world.steps)[-1]
             assert (present.term, present.removal_turn) == (log.term_at(index), None)
 
 

@@ -178,7 +178,7 @@ def verify_message_pending(claim, facts):
     message = real_message(facts, claim.message.id)
     check_summary(claim.message, message)
     require_equal(claim.step, message.turn.step, "the step of the sending")
-    require(message.is_pending_after(claim.until), "the message was not in flight")
+    require(message.is_pending_after(claim.until_step), "the message was not in flight")
 
 
 @verifies(claims.TrafficLost)
@@ -204,27 +204,27 @@ def verify_traffic_pending(claim, facts):
 @verifies(election_claims.PeerSilent)
 def verify_peer_silent(claim, facts):
     truth = facts.truth
-    earlier = truth.turns_until(claim.node, claim.until)
+    earlier = truth.turns_until(claim.node, claim.until_step)
 
     def check(until):
         turns = earlier[: [id(turn) for turn in earlier].index(id(until)) + 1]
         heard = [turn for turn in turns if isinstance(turn.input, FromPeer) and turn.input.sender == claim.peer]
         require(heard, "the node never heard the peer")
-        check_received(claim.message, claim.peer, heard[-1], facts)
+        check_received(claim.message_id, claim.peer, heard[-1], facts)
         require_equal(claim.step, heard[-1].step, "the step of the last message")
         require_equal(claim.silent_us, until.at_us - heard[-1].at_us, "the silence")
 
-    require_any(truth.turns_at(claim.node, claim.until), check)
+    require_any(truth.turns_at(claim.node, claim.until_step), check)
     lost = [message for losses in claim.losses for message in check_losses(losses, facts)]
-    pending = [real_message(facts, number) for number in claim.pending]
+    pending = [real_message(facts, number) for number in claim.in_flight_ids]
     between = [
         one
         for one in truth.messages.values()
         if {one.sender, one.receiver} == {claim.node, claim.peer} and is_raft(one)
     ]
-    period = [one for one in between if claim.step <= one.turn.step <= claim.until]
-    real_lost = {one.id for one in period if one.lost_step is not None and one.lost_step <= claim.until}
-    real_pending = {one.id for one in period if one.is_pending_after(claim.until)}
+    period = [one for one in between if claim.step <= one.turn.step <= claim.until_step]
+    real_lost = {one.id for one in period if one.lost_step is not None and one.lost_step <= claim.until_step}
+    real_pending = {one.id for one in period if one.is_pending_after(claim.until_step)}
     for claimed, real, what in ((lost, real_lost, "lost"), (pending, real_pending, "pending")):
         ids = {message.id for message in claimed}
         require(ids <= real if facts.has_gap() else ids == real, f"the {what} messages are {sorted(real)}")
@@ -393,7 +393,7 @@ def verify_handled(claim, facts):
 @verifies(raft_claims.NodeStatus)
 def verify_node_status(claim, facts):
     state = facts.truth.state(claim.node, claim.step)
-    require_equal(claim.process, facts.truth.process(claim.node, claim.step), "the process state")
+    require_equal(claim.process_state, facts.truth.process(claim.node, claim.step), "the process state")
     for name in ("role", "term", "vote", "leader", "last_index", "last_term", "durable_index", "commit"):
         require_equal(getattr(claim, name), getattr(state, name), name)
 
@@ -453,14 +453,14 @@ def verify_vote_received(claim, facts):
 @verifies(election_claims.VoteRejected)
 def verify_vote_rejected(claim, facts):
     def check(turn):
-        request = check_received(claim.message, claim.candidate, turn, facts).payload
+        request = check_received(claim.message_id, claim.candidate, turn, facts).payload
         require(isinstance(request, RequestVote), "the message was no vote request")
         require_equal((claim.term, claim.pre), (request.term, request.pre), "the request")
         require(
             any(isinstance(reply, RequestVoteResponse) and not reply.granted for reply in turn.replies),
             "the node did not reject it",
         )
-        check_vote_cause(claim.cause, turn)
+        check_vote_cause(claim.reason, turn)
 
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
 
@@ -471,19 +471,19 @@ def timer_changes(facts, node):
 
 @verifies(election_claims.TimerReset)
 def verify_timer_reset(claim, facts):
-    require_equal(claim.step, claim.cause.step, "the step of the cause")
-    changes = timer_changes(facts, claim.cause.node)
+    require_equal(claim.step, claim.reset_by.step, "the step of the cause")
+    changes = timer_changes(facts, claim.reset_by.node)
 
     def check(pair):
         reset, expiry = pair
-        check_handled(claim.cause, reset, facts)
+        check_handled(claim.reset_by, reset, facts)
         require(expiry.timer_expired and expiry.step == claim.expired_step, "the timer did not run until then")
         require_equal(claim.waited_us, expiry.at_us - reset.at_us, "the wait")
 
     require_any([pair for pair in pairwise(changes) if pair[0].step == claim.step], check)
 
 
-@verifies(election_claims.TimerExpiredBefore)
+@verifies(election_claims.RepeatedElectionTimeouts)
 def verify_timer_expired_before(claim, facts):
     changes = timer_changes(facts, claim.node)
     first = next(
@@ -494,7 +494,7 @@ def verify_timer_expired_before(claim, facts):
     require(
         len(streak) == claim.count + 1 and all(turn.timer_expired for turn in streak), "something else reset the timer"
     )
-    require_equal(claim.until, streak[-1].step, "the last expiry")
+    require_equal(claim.until_step, streak[-1].step, "the last expiry")
     require(streak[0].after.leader_heard_us == streak[-1].after.leader_heard_us, "the node heard a leader")
 
 
@@ -660,7 +660,7 @@ def check_carries_entry(claim, message):
 
 def reception_of_entry(claim, facts):
     """Return the turn that received the claim's message, and the node's reply."""
-    message = real_message(facts, claim.message)
+    message = real_message(facts, claim.message_id)
     check_carries_entry(claim, message)
     require(message.received is not None and message.received.step == claim.step, "the message did not arrive then")
     replies = [reply for reply in message.received.replies if isinstance(reply, AppendEntriesResponse)]
@@ -674,7 +674,9 @@ def verify_entry_replicated(claim, facts):
     turn, reply = reception_of_entry(claim, facts)
     require(reply.accepted and turn.after.term_at(claim.index) == claim.term, "the node did not accept the entry")
     require_equal(
-        claim.synced_step, first_synced(truth, claim.node, claim.index, claim.term, claim.until), "the step of the sync"
+        claim.synced_step,
+        first_synced(truth, claim.node, claim.index, claim.term, claim.until_step),
+        "the step of the sync",
     )
     require(
         claim.synced_step is None or truth.is_on_disk(claim.node, claim.index, claim.term, claim.synced_step),
@@ -697,7 +699,7 @@ def verify_entry_rejected(claim, facts):
     require(applies[claim.rejection], "that was not the reason")
 
 
-@verifies(entry_claims.EntryLost)
+@verifies(entry_claims.EntryMessagesLost)
 def verify_entry_lost(claim, facts):
     messages = check_losses(claim.losses, facts)
     require_equal(claim.step, min(message.lost_step for message in messages), "the step of the first loss")
@@ -718,7 +720,7 @@ def verify_fault_started(claim, facts):
 def verify_fault_active(claim, facts):
     truth = facts.truth
     require((claim.step, claim.fault, claim.command) in truth.fault_starts, "no such fault began")
-    require(claim.node in truth.fault_targets(claim.fault, claim.until), "the fault did not affect the node then")
+    require(claim.node in truth.fault_targets(claim.fault, claim.until_step), "the fault did not affect the node then")
 
 
 @verifies(raft_claims.NonVoter)
@@ -779,7 +781,9 @@ def verify_bug_injected(claim, facts):
 
 @verifies(claims.TraceIncomplete)
 def verify_trace_incomplete(claim, facts):
-    require((claim.node, claim.cause, claim.after, claim.until) in facts.withheld, "the trace has no such gap")
+    require(
+        (claim.node, claim.cause, claim.after_step, claim.until_step) in facts.withheld, "the trace has no such gap"
+    )
 
 
 @verifies(claims.Omitted)

@@ -28,8 +28,8 @@ def test_lost_message_is_traced_to_its_fault_and_to_the_client_request():
     lost, fault, sent, received, origin = (reason.claim for reason in ask(lost_broadcast(), "why lost 17").reasons)
     assert (lost.message.id, lost.cause, lost.fault) == (4, "cut", 1)
     assert (fault.fault, fault.command) == (1, "cut n0 | n1,n2")
-    assert sent.selected_message == 4
-    assert (received.node, received.selected_message) == ("n0", 3)
+    assert sent.selected_message_id == 4
+    assert (received.node, received.selected_message_id) == ("n0", 3)
     assert (origin.input.kind, origin.input.sender) == ("client", "c1")
 
 
@@ -118,7 +118,7 @@ def test_leadership_is_traced_through_an_edit_to_the_vote_request():
     elected, received, edit, requested, timer = (reason.claim for reason in ask(lab, "why leader").reasons)
     assert (elected.effects.is_leader, elected.effects.term) == (True, 2)
     assert received.input.message.body == '{"type":"vote","granted":true}'
-    assert (edit.input.kind, requested.selected_message, timer.input.kind) == ("edit", request, "timer")
+    assert (edit.input.kind, requested.selected_message_id, timer.input.kind) == ("edit", request, "timer")
 
 
 def test_edited_body_is_not_attributed_to_the_sender():

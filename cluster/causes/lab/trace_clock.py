@@ -1,0 +1,35 @@
+"""`TraceClock`: converts the host's clock to *trace time*, which starts at 0 and stops while the lab is frozen."""
+
+from __future__ import annotations
+
+from cluster.causes.step_times import StepTimes
+from cluster.core.types import Micros
+
+
+class TraceClock:
+    """Assigns numbers and trace times to the steps of a lab's trace, which begins at `began_host_us`."""
+
+    def __init__(self, began_host_us: Micros) -> None:
+        self.step_times = StepTimes()
+        self._zero_host_us = began_host_us  # moves forward by the length of each freeze
+        self._frozen_since_host_us: Micros = 0
+
+    @property
+    def is_frozen(self) -> bool:
+        return bool(self._frozen_since_host_us)
+
+    def freeze(self, host_us: Micros) -> None:
+        self._frozen_since_host_us = self._frozen_since_host_us or host_us
+
+    def unfreeze(self, host_us: Micros) -> None:
+        if self.is_frozen:
+            self._zero_host_us += host_us - self._frozen_since_host_us
+            self._frozen_since_host_us = 0
+
+    def add_step(self, host_us: Micros) -> tuple[int, Micros]:
+        """Add a step, and return its number and its trace time."""
+        return self.step_times.add_step((self._frozen_since_host_us or host_us) - self._zero_host_us)
+
+    def to_trace_time(self, host_us: Micros) -> Micros:
+        """Convert a host time to trace time, capped at the time of the newest step."""
+        return min(self.step_times.time_of(self.step_times.last_step), host_us - self._zero_host_us)
