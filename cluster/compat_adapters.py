@@ -55,9 +55,9 @@ class Quick:
         self._copy_verdict()
 
     def _copy_verdict(self) -> None:
-        self.state = self._checker.state
+        self.state = self._checker.verdict or ""
         if self.state == VIOLATED:
-            self.place = self._checker.position
+            self.place = self._checker.violation_position
 
 
 def canonical(command: BaseCommand) -> str:

@@ -1,7 +1,7 @@
 """Pure checkers: linearizability of client histories, durability of acknowledged writes, and Raft invariants.
 
 Entry points:
-- `linearizability` checks a history while it is recorded, and `history_checker` checks a complete one.
+- `live_checker` checks a history while it is recorded, and `history_checker` checks a complete one.
 - `formats` parses history files, and `operations` pairs their records into operations.
 - `witness` reduces a violation to a small counterexample.
 - `workloads` checks sets, counters, logs, transactions and the other Maelstrom workloads.
@@ -15,7 +15,7 @@ Terms, mostly those of Jepsen, Knossos and Porcupine:
 - *Observe*: a read observes the value that it returns, and a compare-and-set (CAS) the value that it expects.
 - *Mutation*: a write, CAS or append.
 - *Model*: the operations that a key supports. A *register* supports read, write and CAS.
-- *State*: the current value of a key, or None if the key is *absent*.
+- *Absent*: the value (None) of a key that does not exist.
 - *Culprit*: the operation that cannot be linearized.
 - `f`: an operation's function ("read", "write", "cas" or "append"), as in Jepsen.
 """

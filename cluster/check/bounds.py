@@ -12,8 +12,7 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         keys_max: The most keys that are checked at one time.
-        retired_keys_max: The most *retired* keys. These are idle keys of which only the value is kept, in case they are
-            used again.
+        compacted_keys_max: The most idle keys of which only the value is kept (see `LiveChecker.compact_key`).
         buffered_records_max: The most history records per key that may wait to be checked. Records wait while a read is
             pending, and while many operations overlap (see `cluster.check.burst`).
         read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the key's result
@@ -24,7 +23,7 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     keys_max: int = 20_000
-    retired_keys_max: int = 100_000
+    compacted_keys_max: int = 100_000
     buffered_records_max: int = 2_000
     read_timeout_us: Micros = 30 * SECOND
     approximate: bool = False

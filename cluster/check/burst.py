@@ -1,41 +1,30 @@
 """Checks the linearizability of a *burst*: a section of a register's history in which many operations overlap.
 
-The live checker normally tracks every way in which the history so far can be linearized. Each such way is a
-*configuration*. With many concurrent compare-and-sets (CAS), for example, there are too many to track. Finding just one
-linearization is usually easy, and this module does that with a depth-first search (Wing & Gong 1993, with Lowe's
-memoization).
+`cluster.check.register` tracks every way in which a history can be linearized, as a set of configurations. In a burst,
+such as many concurrent compare-and-sets (CAS), there are too many. Finding just one linearization is usually easy, and
+this module does that with a depth-first search that starts from the configurations before the burst.
 
-The search appends one operation at a time to a partial linearization. An operation is *eligible* to be next once every
-operation that completed successfully before its invocation has been appended.
-
-A write that was already pending before the burst may have a second option. If it overlapped a write that the
-configuration has linearized, it may have taken effect just before that write and been overwritten at once. Such a
-*hidden* write counts as linearized, but leaves the register's value unchanged.
-
-Sets of operations are bit masks. A *position* is an index into the burst's invocations and completions.
+The search linearizes one operation at a time. An operation is *eligible* to be next once every operation that succeeded
+before its invocation is linearized.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from cluster.check.configuration import Config, Value
-from cluster.check.register import Op
+from cluster.check.configuration import Configuration, Value
+from cluster.check.register_operations import OpRecord, RegisterOp
 from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
 SEARCH_STEPS_MAX = 4_000  # a search that needs more steps raises `SearchLimitExceeded` and gives no verdict
-NEVER = 1 << 62  # the completion position of an operation that has not succeeded: after every event
+NEVER = 1 << 62  # the completion index of an operation that has not succeeded: after every record
 
-# The record type ("invoke", "ok", "fail" or "info") and its operation.
-HistoryEvent = tuple[str, Op]
-# A partial linearization, as `(done, state, maybe_hidden)`:
-# - `done`: the set of linearized operations.
-# - `state`: the register's value after them.
-# - `maybe_hidden`: the set of writes that can still be hidden, and of reads that could have observed a hidden write.
+# A partial linearization: `(linearized, value, backdatable)`. The fields are those of a `Configuration`, but the masks
+# cover all operations of the burst.
 SearchNode = tuple[int, Value, int]
 
 
-class Burst:
+class BurstGraph:
     """The graph of a burst's partial linearizations, which `search.Search` explores.
 
     Args:
@@ -47,9 +36,9 @@ class Burst:
 
     def __init__(
         self,
-        start_configs: Iterable[Config],
-        pending: Sequence[Op],
-        events: Sequence[HistoryEvent],
+        start_configs: Iterable[Configuration],
+        pending: Sequence[RegisterOp],
+        records: Sequence[OpRecord],
         step_counter: StepCounter,
     ) -> None:
         self._starts = list(start_configs)
@@ -57,13 +46,13 @@ class Burst:
         self._ops = list(pending)
         invoked_at = dict.fromkeys(pending, -1)
         self._returned_at = dict.fromkeys(pending, NEVER)
-        for at, (kind, op) in enumerate(events):
+        for at, (kind, op) in enumerate(records):
             if kind == "invoke":
                 self._ops.append(op)
                 invoked_at[op], self._returned_at[op] = at, NEVER
             elif kind == "ok":
                 self._returned_at[op] = at
-        failed = {op for kind, op in events if kind == "fail"}
+        failed = {op for kind, op in records if kind == "fail"}
         # A read without a result constrains nothing, and a failed operation cannot take effect.
         self._ops = [op for op in self._ops if op not in failed and (op.f != "read" or self._returned_at[op] != NEVER)]
         self._bit = {op: 1 << number for number, op in enumerate(self._ops)}
@@ -72,7 +61,7 @@ class Burst:
             (self._returned_at[op], self._bit[op]) for op in self._ops if self._returned_at[op] != NEVER
         )
         self._required_mask = sum(bit for _, bit in self._required_completions)
-        self._failed_pending = [op for op in pending if op not in self._bit]
+        self._excluded_pending = [op for op in pending if op not in self._bit]
         self._pending = [op for op in pending if op in self._bit]
         self._reads: dict[Value, list[tuple[int, int]]] = {}  # value -> (invocation position, bit) of its reads
         for op, at in zip(self._ops, self._invoked_at, strict=True):
@@ -91,23 +80,23 @@ class Burst:
             return False
         search = Search(self, starts)
         result = search.advance(SEARCH_STEPS_MAX)
-        self._step_counter.steps += search.steps
+        self._step_counter.steps += search.nodes_visited
         if result is None:
             raise SearchLimitExceeded(f"ordering concurrent operations needs more than {SEARCH_STEPS_MAX} search steps")
         return result
 
-    def normalize(self, node: SearchNode) -> SearchNode:
+    def apply_forced_operations(self, node: SearchNode) -> SearchNode:
         """Linearize every eligible read of the current value. This never rules out a linearization."""
-        done, state, maybe_hidden = node
-        reads = self._reads.get(state, ())
+        linearized, value, backdatable = node
+        reads = self._reads.get(value, ())
         while True:
-            limit = self._next_completion_position(done)
-            before = done
+            limit = self._eligibility_limit(linearized)
+            before = linearized
             for invoked_at, bit in reads:
                 if invoked_at < limit:
-                    done |= bit
-            if done == before:
-                return done, state, maybe_hidden & ~done
+                    linearized |= bit
+            if linearized == before:
+                return linearized, value, backdatable & ~linearized
 
     def is_complete(self, node: SearchNode) -> bool:
         """Return whether every successful operation is linearized."""
@@ -115,52 +104,50 @@ class Burst:
 
     def _are_observed_values_written(self, start_nodes: list[SearchNode]) -> bool:
         """Return False if a successful read or CAS needs a value that the register can never hold in this burst."""
-        values = {state for _, state, _ in start_nodes} | {op.value for op in self._ops if op.f != "read"}
+        values = {value for _, value, _ in start_nodes} | {op.value for op in self._ops if op.f != "read"}
         already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
-        for done, _, _ in start_nodes:
-            already_linearized |= done
+        for linearized, _, _ in start_nodes:
+            already_linearized |= linearized
         for op in self._ops:
             seen = op.value if op.f == "read" else op.expect
             if op.f != "write" and self._required_mask & ~already_linearized & self._bit[op] and seen not in values:
                 return False
         return True
 
-    def _to_search_node(self, config: Config) -> SearchNode | None:
+    def _to_search_node(self, config: Configuration) -> SearchNode | None:
         """Convert a configuration to a search node, or return None if it linearized an operation that later failed."""
-        state, done, maybe_hidden = config
-        if any(op.f != "read" and done & op.bit for op in self._failed_pending):
+        value, linearized, backdatable = config
+        if any(op.f != "read" and linearized & op.bit for op in self._excluded_pending):
             return None
-        # A configuration's masks use each operation's `Op.bit`, whereas this search assigns its own bits.
+        # A configuration's masks use each operation's `RegisterOp.bit`, whereas this search assigns its own bits.
         new_bits = {op.bit: self._bit[op] for op in self._pending}
         return (
-            sum(bit for old, bit in new_bits.items() if done & old),
-            state,
-            sum(bit for old, bit in new_bits.items() if maybe_hidden & old),
+            sum(bit for old, bit in new_bits.items() if linearized & old),
+            value,
+            sum(bit for old, bit in new_bits.items() if backdatable & old),
         )
 
-    def _next_completion_position(self, done: int) -> int:
-        """Return the position of the first successful completion whose operation is not in `done`, or `NEVER`.
-
-        An operation is eligible if it was invoked before this position.
-        """
-        return next((returned_at for returned_at, bit in self._required_completions if not done & bit), NEVER)
+    def _eligibility_limit(self, linearized: int) -> int:
+        """Return the index in `records` before which an operation must have been invoked to be eligible."""
+        # This is the first successful completion whose operation is not linearized yet.
+        return next((returned_at for returned_at, bit in self._required_completions if not linearized & bit), NEVER)
 
     def successors(self, node: SearchNode) -> list[SearchNode]:
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
-        done, state, maybe_hidden = node
-        limit = self._next_completion_position(done)
-        wanted = self._values_needed(done)
+        linearized, value, backdatable = node
+        limit = self._eligibility_limit(linearized)
+        wanted = self._values_needed(linearized)
         ranked: list[tuple[int, int, SearchNode]] = []
         for number, op in enumerate(self._ops):
             bit = 1 << number
-            if done & bit or op.f == "read" or self._invoked_at[number] >= limit:
+            if linearized & bit or op.f == "read" or self._invoked_at[number] >= limit:
                 continue
             returned_at = self._returned_at[op]
             useful = op.value in wanted
-            after = (done | bit, op.value, maybe_hidden & ~bit)
+            after = (linearized | bit, op.value, backdatable & ~bit)
             rank = 4  # lower ranks are tried first
             if op.f == "cas":
-                if op.expect == state:
+                if op.expect == value:
                     if returned_at != NEVER:
                         rank = 0
                     elif useful:
@@ -172,17 +159,17 @@ class Burst:
             elif returned_at != NEVER:
                 rank = 3
             ranked.append((rank, returned_at, after))
-            if maybe_hidden & bit:
-                ranked.append((5, returned_at, self._with_hidden_write(done, state, maybe_hidden, op, bit)))
+            if backdatable & bit:
+                ranked.append((5, returned_at, self._backdate_write(node, op, bit)))
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
-    def _values_needed(self, done: int) -> set[Value]:
-        """Return the values that the register must still hold for the remaining successful reads and CAS operations."""
+    def _values_needed(self, linearized: int) -> set[Value]:
+        """Return the values that the remaining successful reads and CAS operations need to find in the register."""
         wanted: set[Value] = set()
-        optional: list[Op] = []
+        optional: list[RegisterOp] = []
         for op in self._ops:
-            if op.f != "write" and not done & self._bit[op]:
+            if op.f != "write" and not linearized & self._bit[op]:
                 if op.f == "read" or self._returned_at[op] != NEVER:
                     wanted.add(op.value if op.f == "read" else op.expect)
                 else:
@@ -195,35 +182,39 @@ class Burst:
             changed = bool(useful)
         return wanted
 
-    def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> SearchNode:
-        """Return the search node that follows `(done, state, maybe_hidden)` if the write `op` is hidden.
-
-        `bit` is the mask of `op`. The reads of its value that are in `maybe_hidden` are linearized with it.
-        """
-        linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
-        return done | linearized, state, maybe_hidden & ~linearized
+    def _backdate_write(self, node: SearchNode, op: RegisterOp, bit: int) -> SearchNode:
+        """Backdate the write `op`, and the backdatable reads of its value (see `cluster.check.configuration`)."""
+        linearized, value, backdatable = node
+        backdated = bit | (self._pending_reads_of.get(op.value, 0) & backdatable)
+        return linearized | backdated, value, backdatable & ~backdated
 
 
 def is_burst_linearizable(
-    start_configs: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
+    start_configs: Iterable[Configuration],
+    pending: Sequence[RegisterOp],
+    records: Sequence[OpRecord],
+    step_counter: StepCounter,
 ) -> bool:
-    """Return whether the burst is linearizable from one of `start_configs`. `Burst` describes the arguments.
+    """Return whether the burst is linearizable from one of `start_configs`. `BurstGraph` describes the arguments.
 
     Raise `SearchLimitExceeded` after `SEARCH_STEPS_MAX` steps.
     """
-    return Burst(start_configs, pending, events, step_counter).is_linearizable()
+    return BurstGraph(start_configs, pending, records, step_counter).is_linearizable()
 
 
 def find_first_violation(
-    start_configs: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
+    start_configs: Sequence[Configuration],
+    pending: Sequence[RegisterOp],
+    records: Sequence[OpRecord],
+    step_counter: StepCounter,
 ) -> int:
-    """Return the index of the event that ends the shortest non-linearizable prefix.
+    """Return the index of the record that ends the shortest non-linearizable prefix.
 
     The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs too many steps.
     """
     return (
         find_shortest_failing_prefix(
-            len(events), lambda length: is_burst_linearizable(start_configs, pending, events[:length], step_counter)
+            len(records), lambda length: is_burst_linearizable(start_configs, pending, records[:length], step_counter)
         )
         - 1
     )

@@ -2,11 +2,10 @@
 
 With distinct values, each read identifies its write: a read of 3 must come after the only write of 3, and before the
 next write. A write and the reads of its value therefore form a *block*, which is contiguous in any linearization. A
-compare-and-set extends the block of the value that it replaced, with itself and the reads of its new value.
+compare-and-set (CAS) from 3 to 4 continues the block of 3, followed by the reads of 4.
 
-Block A must precede block B if an operation of A returned before an operation of B was invoked. The blocks can be put
-in order unless two of them must each precede the other. See Gibbons & Korach 1997, "Testing shared memories", §4, which
-calls blocks clusters.
+The history is linearizable if the blocks can be put in an order that respects real time. That is possible unless two
+blocks must each precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, where blocks are "clusters").
 
 The test never reports a violation. If it cannot prove the history linearizable, the caller runs the full checkers.
 """
@@ -20,8 +19,8 @@ from itertools import pairwise
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
 
-# For a set of operations: (index of its first completion, index of its last invocation) in the history. These two
-# numbers determine whether the set must precede or follow another.
+# `(first_completion, last_invocation)` of a set of operations, as positions in the history. Set A must precede set B if
+# A's first completion is before B's last invocation.
 Span = tuple[int, int]
 _EMPTY_SPAN = (NEVER, -1)
 _INITIAL_VALUE_SPAN = (-1, -1)  # the initial value precedes every operation
@@ -36,7 +35,7 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: State) ->
                 return False
             writers[o.value] = o
     reads = _spans_of_reads(operations)
-    effective = _operations_with_effect(writers, reads, initial_value)
+    effective = _find_effective_mutations(writers, reads, initial_value)
     if effective is None:
         return False
     cas_by_expected = {o.expect: o for o in effective if o.f == "cas"}
@@ -44,46 +43,44 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: State) ->
     if len(cas_by_expected) + len(writes) < len(effective):
         return False  # two successful CAS operations expected the same value
     blocks = []
-    chained = 0
+    chained_cas_count = 0
     for write in (None, *writes):
-        value, span = (
-            (initial_value, _INITIAL_VALUE_SPAN)
-            if write is None
-            else (write.value, (write.returned_at, write.invoked_at))
-        )
+        value = initial_value if write is None else write.value
+        span = _INITIAL_VALUE_SPAN if write is None else (write.returned_at, write.invoked_at)
         chain = [span, reads.get(value, _EMPTY_SPAN)]
         while value in cas_by_expected:
             cas = cas_by_expected[value]
             value = cas.value
             chain += ((cas.returned_at, cas.invoked_at), reads.get(value, _EMPTY_SPAN))
-            chained += 1
+            chained_cas_count += 1
         block = _merge_spans(chain)
         if block is None:
             return False
         blocks.append(block)
-    return chained == len(cas_by_expected) and _can_be_ordered(blocks)
+    return chained_cas_count == len(cas_by_expected) and _can_be_ordered(blocks)
 
 
 def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
     """Return the span of the successful reads of each value."""
-    first_return_at: dict[State, int] = {}
+    first_completion: dict[State, int] = {}
     invoked_at: dict[State, int] = {}
     for o in operations:
         if o.f == "read" and o.outcome == "ok":
             value = o.value
             returned_at = o.returned_at
-            if returned_at < first_return_at.get(value, NEVER):
-                first_return_at[value] = returned_at
+            if returned_at < first_completion.get(value, NEVER):
+                first_completion[value] = returned_at
             invoked_at[value] = o.invoked_at  # operations are in invocation order
-    return {value: (returned_at, invoked_at[value]) for value, returned_at in first_return_at.items()}
+    return {value: (returned_at, invoked_at[value]) for value, returned_at in first_completion.items()}
 
 
-def _operations_with_effect(
+def _find_effective_mutations(
     writers: Mapping[State, Operation], read_values: Iterable[State], initial_value: State
 ) -> list[Operation] | None:
-    """Return the writes and compare-and-sets that succeeded, or whose value another operation observed.
+    """Return the writes and CAS operations that must have taken effect.
 
-    Return None if an observed value was never written.
+    They either succeeded, or wrote a value that a read returned or a CAS expected. Return None if such a value has no
+    writer.
     """
     effective = [o for o in writers.values() if o.outcome == "ok"]
     observed_values = [*read_values, *(o.expect for o in effective if o.f == "cas")]
@@ -104,17 +101,14 @@ def _operations_with_effect(
 
 
 def _merge_spans(spans: Iterable[Span]) -> Span | None:
-    """Return the span of a block, given the spans of its writes and groups of reads in linearization order.
-
-    Return None if that order is impossible, because an operation returned before an earlier one was invoked.
-    """
-    first_return_at, invoked_at = _EMPTY_SPAN
-    for returned_at, last_invoked_at in spans:
-        if returned_at < invoked_at:
-            return None
-        first_return_at = min(first_return_at, returned_at)
-        invoked_at = max(invoked_at, last_invoked_at)
-    return first_return_at, invoked_at
+    """Merge the spans of a block's parts, given in linearization order. Return None if real time forbids that order."""
+    block_completion, block_invocation = _EMPTY_SPAN
+    for first_completion, last_invocation in spans:
+        if first_completion < block_invocation:
+            return None  # this part completed before an earlier part was invoked
+        block_completion = min(block_completion, first_completion)
+        block_invocation = max(block_invocation, last_invocation)
+    return block_completion, block_invocation
 
 
 def _can_be_ordered(blocks: Iterable[Span]) -> bool:
@@ -123,10 +117,10 @@ def _can_be_ordered(blocks: Iterable[Span]) -> bool:
     spanning = sorted(block for block in blocks if block[0] < block[1])
     if any(after[0] < before[1] for before, after in pairwise(spanning)):
         return False
-    returns = [first_return_at for first_return_at, _ in spanning]
-    for first_return_at, invoked_at in blocks:
-        if first_return_at >= invoked_at:
-            at = bisect_left(returns, invoked_at) - 1
-            if at >= 0 and first_return_at < spanning[at][1]:
+    completions = [first_completion for first_completion, _ in spanning]
+    for first_completion, invoked_at in blocks:
+        if first_completion >= invoked_at:
+            at = bisect_left(completions, invoked_at) - 1
+            if at >= 0 and first_completion < spanning[at][1]:
                 return False
     return True

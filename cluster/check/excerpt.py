@@ -21,9 +21,10 @@ from copy import copy
 
 import msgspec
 
+from cluster.check.append_content import may_contribute_to, to_content
 from cluster.check.initial_values import infer_initial_values
-from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableStates, may_contribute_to
-from cluster.check.models import UNOBSERVABLE, State, quoted_content
+from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableValues
+from cluster.check.models import UNOBSERVABLE, State, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
@@ -103,11 +104,6 @@ def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Seq
     return found
 
 
-def observed_value(operation: Operation) -> State:
-    """Return the value that a read returned or a compare-and-set expected."""
-    return operation.value if operation.f == "read" else operation.expect
-
-
 def may_have_produced(operation: Operation, values: set[State]) -> bool:
     """Return whether a mutation may have contributed to one of `values`. There are no false negatives."""
     if operation.f == "append":
@@ -149,8 +145,8 @@ class BudgetedChecker:
                 register_checker = RegisterChecker(excerpt.operations, initial_values)
                 register_checker.run_to_completion()
                 self.steps_left -= register_checker.steps // 10
-                if register_checker.state != UNKNOWN:
-                    return register_checker.state == OK
+                if register_checker.verdict != UNKNOWN:
+                    return register_checker.verdict == OK
             return self._search_linearization(LinearizationGraph(excerpt.operations), initial_values)
         except SearchLimitExceeded:
             return None
@@ -164,7 +160,7 @@ class BudgetedChecker:
             return [], []
         self.steps_left -= len(excerpt.operations)
         try:
-            traversal = ReachableStates(excerpt.operations)
+            traversal = ReachableValues(excerpt.operations)
             self._search_linearization(
                 traversal,
                 _candidate_initial_values(excerpt.operations)
@@ -173,8 +169,8 @@ class BudgetedChecker:
             )
         except SearchLimitExceeded:
             return [], []
-        return [value for value in traversal.states if value != UNOBSERVABLE], [
-            value for value in traversal.final_states if value != UNOBSERVABLE
+        return [value for value in traversal.values if value != UNOBSERVABLE], [
+            value for value in traversal.final_values if value != UNOBSERVABLE
         ]
 
     def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[State]) -> bool | None:
@@ -237,7 +233,7 @@ def drop_unobserved(
     removed = {o for o in to_remove if o is not culprit}
     while True:
         values = {observed_value(o) for o in operations if o not in removed and o.f in ("read", "cas")}
-        texts: set[State] = {quoted_content(value) for value in values} if has_appends else values
+        texts: set[State] = {to_content(value) for value in values} if has_appends else values
         restored = {o for o in removed if o.f != "read" and may_have_produced(o, texts)}
         if not restored:
             return [o for o in operations if o not in removed]

@@ -11,8 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from cluster.check.append_content import to_content
 from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value
-from cluster.check.models import EMPTY_VALUES, State, quoted_content
+from cluster.check.models import EMPTY_VALUES, State, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import SearchLimitExceeded
 from cluster.core.errors import UsageError
@@ -40,7 +41,7 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
 
     Raise `UsageError` if the key has appends and the value's type (list or string) does not match them.
     """
-    if any(o.f == "append" for o in operations):
+    if has_append(operations):
         example = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
         if value is not None and value[0] != example[0]:
             expected_type = "a list" if example[0] == "[" else "text"
@@ -58,10 +59,10 @@ def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = Fal
 
     Set `is_excerpt` if `operations` are only a part of a longer history.
     """
-    has_appends = any(o.f == "append" for o in operations)
+    has_appends = has_append(operations)
     found: dict[State, None] = {None: None}
     for observer in _early_observations(operations):
-        observed = _observed_value(observer)
+        observed = observed_value(observer)
         for value in _values_before_appends(observed, observer.returned_at, operations) if has_appends else (observed,):
             # Except in an excerpt, skip a value that a failed write tried to store before it was first observed.
             # Otherwise, a failed write that took effect would be mistaken for the initial value.
@@ -88,12 +89,8 @@ def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
         return early[:1]  # it returned before any write or CAS started, so it determines the initial value
     distinct: dict[State, Operation] = {}
     for observer in early:
-        distinct.setdefault(_observed_value(observer), observer)
+        distinct.setdefault(observed_value(observer), observer)
     return distinct.values()
-
-
-def _observed_value(operation: Operation) -> State:
-    return operation.value if operation.f == "read" else operation.expect
 
 
 def _values_before_appends(observed: State, before_position: int, operations: Sequence[Operation]) -> Iterator[State]:
@@ -101,8 +98,8 @@ def _values_before_appends(observed: State, before_position: int, operations: Se
 
     Only the appends that were invoked before `before_position`, an index in the history, are considered.
     """
-    pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
-    text = quoted_content(observed)
+    pieces = {to_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
+    text = to_content(observed)
     left = [len(text)]
     reached = {len(text)}
     while left:
@@ -115,7 +112,7 @@ def _values_before_appends(observed: State, before_position: int, operations: Se
 
 
 def _value_with_content(content: str, example: State) -> State:
-    """Wrap `content` in quotes or brackets, as `example` is. This is the inverse of `models.quoted_content`."""
+    """Wrap `content` in quotes or brackets, as `example` is. This is the inverse of `to_content`."""
     if not content or example is None:
         return None
     return f"[{content[:-1]}]" if example[0] == "[" else f'"{content}"'
@@ -127,7 +124,7 @@ def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> b
         (
             o.returned_at
             for o in operations
-            if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value
+            if o.outcome == "ok" and o.f in ("read", "cas") and observed_value(o) == value
         ),
         default=NEVER,
     )
@@ -135,7 +132,5 @@ def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> b
     if any(o.f == "write" and o.value == value for o in failed):
         return True
     return any(
-        quoted_content(value).endswith(quoted_content(o.value))
-        for o in failed
-        if o.f == "append" and quoted_content(o.value)
+        to_content(value).endswith(to_content(o.value)) for o in failed if o.f == "append" and to_content(o.value)
     )

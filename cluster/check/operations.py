@@ -1,12 +1,12 @@
-"""Turns the entries of a history file into operations, grouped by key, for the linearizability checker.
+"""Pairs the entries of a history file into operations, grouped by key, for the linearizability checker.
 
 An *entry* is one invocation or completion. For example, the entries "process 0 invokes a read of x" and "process 0 gets
-1" become one `Operation`. A completion is `ok` (the operation took effect), `fail` (it had no effect) or `info` (its
-outcome is unknown). An operation without a completion is *pending*. A history can also contain `reset` entries, with
-which the fault injector reports that it has emptied the store.
+1" become one `Operation`. The outcome is `ok` (the operation took effect), `fail` (it had no effect) or `info`
+(unknown). Each key can be checked by itself, because a history is linearizable if the history of every key is (Herlihy
+& Wing 1990, theorem 1).
 
-An entry's *position* is its place in the history, once `formats.order` has sorted the entries. Each key can be checked
-by itself, because a history is linearizable if the history of every key is (Herlihy & Wing 1990, theorem 1).
+A `reset` entry reports that the fault injector emptied the store. From then on, each key is treated as a new key that
+starts absent: `"x"` becomes `"x" after reset 1`.
 
 Invariant: a process has at most one pending operation, and every completion has an invocation. Any other history raises
 `Malformed`.
@@ -27,9 +27,9 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, S
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
-NEVER = 1 << 62  # a position after every entry, for a completion that does not occur
-# A *model* is a set of supported operations. Each table maps the operation names that a history may use to the standard
-# names, such as "get" to "read". `delete` is a write that makes the key absent.
+Position = int  # an entry's index in the sorted history, starting at 1
+NEVER = 1 << 62  # a position after every entry
+# A *model* is a set of supported operations. Each table maps the names that a history may use to the standard names.
 REGISTER_FUNCTIONS = {"read": "read", "write": "write", "cas": "cas"}
 KV_FUNCTIONS = {
     **REGISTER_FUNCTIONS,
@@ -48,19 +48,19 @@ class Operation(msgspec.Struct, gc=False, eq=False):
 
     Attributes:
         number: The operation's index among all operations, in invocation order.
-        invoked_at: The position of the invocation.
         line: The line of the invocation in the history file.
-        name: The operation's name in the history, such as "get".
-        f: Its standard name: "read", "write", "cas" or "append".
-        completed_at: The position of the completion, or `NEVER` while pending.
-        returned_at: The same as `completed_at`, but `NEVER` after `info`, since the operation may still take effect.
+        name: What the history calls the operation, such as "get" or "delete".
+        f: Its function, as in Jepsen: "read", "write", "cas" or "append". A delete is a write of None.
+        completed_at: Where the completion is, or `NEVER` while pending.
+        effective_by: The latest position at which the operation can take effect. This is its completion, unless the
+            outcome is unknown or the operation is pending; then it is `NEVER`.
         outcome: "ok", "fail" or "info"; "" while pending.
         value: The value written, appended or read.
         expect: The expected value of a compare-and-set.
     """
 
     number: int
-    invoked_at: int
+    invoked_at: Position
     process: str
     line: int
     name: str
@@ -69,8 +69,8 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     node: str
     invoked_ns: int | None
     returned_ns: int | None = None
-    completed_at: int = NEVER
-    returned_at: int = NEVER
+    completed_at: Position = NEVER
+    returned_at: Position = NEVER
     outcome: str = ""
     value: str | None = None
     expect: str | None = None
@@ -80,7 +80,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         """False for failed operations and for reads without a result, which any linearization allows."""
         return self.outcome == "ok" or (self.outcome != "fail" and self.f != "read")
 
-    def as_of(self, position: int) -> Operation:
+    def as_of(self, position: Position) -> Operation:
         """Return the operation as of `position`: pending, if it completed later."""
         if self.completed_at <= position:
             return self
@@ -95,7 +95,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         return f"{self.name} {expected}{self.value} [{self.invoked_at}, {self.returned_at}] {self.outcome}"
 
 
-def history_prefix(operations: Iterable[Operation], position: int) -> list[Operation]:
+def history_prefix(operations: Iterable[Operation], position: Position) -> list[Operation]:
     """Return the prefix of the history up to `position`."""
     return [operation.as_of(position) for operation in operations if operation.invoked_at <= position]
 
@@ -105,9 +105,9 @@ class Operations(msgspec.Struct, frozen=True):
 
     Attributes:
         by_key: The operations of each key, in invocation order.
-        completed: How many of the `count` operations returned ok.
-        passed_over: The amount of skipped input by category, such as "lines of comment".
-        emptied: The keys that are known to start absent, because a `reset` entry had emptied the store.
+        ok_count: How many of the `count` operations succeeded.
+        skipped: The amount of skipped input by category, such as "lines of comment".
+        keys_after_reset: The keys that follow a `reset` entry, and are therefore known to start absent.
     """
 
     model: str
@@ -206,17 +206,17 @@ class _OperationBuilder:
     def __init__(self, model: str, key_layout: KeyLayout, skipped: SkipReasons) -> None:
         self._model_functions = MODELS[model]
         self.key_layout = key_layout
-        self._open_operations: dict[str, Operation] = {}
+        self._pending: dict[str, Operation] = {}
         self._key_names: dict[str, str] = {}  # cache of `_key_name` for string keys
-        self._position = self._resets = self.count = self.completed = 0
+        self._position = self._resets = self.count = self.ok_count = 0
         self.by_key: dict[str, list[Operation]] = {}
         self.skipped = skipped
-        self.emptied: set[str] = set()
+        self.keys_after_reset: set[str] = set()
 
     def add_entry(self, entry: HistoryEntry) -> None:
         """Start an operation, or complete the pending one. Raise `Malformed` if the entry is invalid or unexpected."""
         process = str(entry.process)
-        known = self._open_operations.get(process)
+        known = self._pending.get(process)
         self._position += 1
         if self._position == entry.line:
             self._position = entry.line  # share the int object to save memory
@@ -227,7 +227,7 @@ class _OperationBuilder:
                     f"process {process} invokes {entry.f} "
                     f"while its {known.name} from line {known.line} is still pending",
                 )
-            self._open_operations[process] = self._start_operation(entry)
+            self._pending[process] = self._start_operation(entry)
             return
         if known is None:
             raise Malformed(entry.line, f"unexpected `{entry.kind}` record: process {process} has no pending operation")
@@ -237,17 +237,19 @@ class _OperationBuilder:
                 f"unexpected `{entry.kind}` record for {entry.f}: "
                 f"the pending operation of process {process} is {known.name}",
             )
-        del self._open_operations[process]
+        del self._pending[process]
         self._record_completion(known, entry)
 
     def reset(self) -> None:
-        """Handle a `reset` entry: abandon the pending operations, and treat every key as a new, absent key."""
-        self._open_operations.clear()
+        """Handle a `reset` entry: abandon the pending operations, and start new keys."""
+        self._pending.clear()
         self._key_names.clear()
         self._resets += 1
 
     def build(self, model: str) -> Operations:
-        return Operations(model, self.by_key, self.count, self.completed, dict(self.skipped), frozenset(self.emptied))
+        return Operations(
+            model, self.by_key, self.count, self.ok_count, dict(self.skipped), frozenset(self.keys_after_reset)
+        )
 
     def _start_operation(self, entry: HistoryEntry) -> Operation:
         f = self._model_functions[entry.f]
@@ -298,7 +300,7 @@ class _OperationBuilder:
                 f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if entry.kind == "ok":
-            self.completed += 1
+            self.ok_count += 1
             self._record_result(operation, entry)
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
@@ -323,13 +325,13 @@ class _OperationBuilder:
             self.skipped["answers to writes with a value of their own"] += 1
 
     def _key_name(self, key: Any) -> str:
-        """Return the display name of a key. Each reset gives the key a new name."""
+        """Return the display name of a key, such as `"x"` or `"x" after reset 1`."""
         name = self._key_names.get(key) if type(key) is str else None
         if name is None:
             name = _to_edn_text(key) or ""
             if self._resets:
                 name = f"{name} after reset {self._resets}".strip()
-                self.emptied.add(name)
+                self.keys_after_reset.add(name)
             name = intern(name)
             if type(key) is str:
                 self._key_names[key] = name

@@ -8,41 +8,42 @@ successful read or compare-and-set (CAS). Such an operation *observed* a value: 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from enum import StrEnum
 
 import msgspec
 
-from cluster.check.excerpt import observed_value
+from cluster.check.append_content import to_content
 from cluster.check.history_checker import KeyViolation
-from cluster.check.models import State, quoted_content
+from cluster.check.models import State, observed_value
 from cluster.check.operations import Operation
 
-# The values of `Reason.kind`, described there.
-UNWRITTEN = "unwritten"
-FAILED = "failed"
-LATER = "later"
-OVERWRITTEN = "overwritten"
-INITIAL = "initial"
+
+class ReasonKind(StrEnum):
+    """The possible explanations. The values appear in the JSON report."""
+
+    # No operation wrote the value.
+    NEVER_WRITTEN = "unwritten"
+    # Only failed writes of the value began before the culprit returned. `Reason.operation` is the last of them.
+    WRITE_FAILED = "failed"
+    # All writes of the value began after the culprit returned. `Reason.operation` is the first of them.
+    WRITTEN_LATER = "later"
+    # `Reason.operation` overwrote the value before the culprit began.
+    OVERWRITTEN = "overwritten"
+    # The value can only be the key's initial value, but `Reason.operation` observed a different initial value.
+    INITIAL_VALUE_CONFLICT = "initial"
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """Why the culprit cannot have observed `value`.
+    """Why the culprit cannot have observed `value`. `operation` is the other operation involved, if there is one."""
 
-    `kind` selects the explanation, and determines what `operation` is:
-    - "unwritten": No operation wrote the value. `operation` is None.
-    - "failed": Every write of the value that began before the culprit returned failed. `operation` is the last of them.
-    - "later": Every write of the value began after the culprit returned. `operation` is the first of them.
-    - "overwritten": `operation` overwrote the value before the culprit began.
-    - "initial": The value can only be the key's initial value, but `operation` observed a different initial value.
-    """
-
-    kind: str
+    kind: ReasonKind
     value: State
     operation: Operation | None = None
 
     @property
     def failed_write(self) -> Operation | None:
-        """The write that failed if `kind` is "failed", and otherwise None."""
-        return self.operation if self.kind == FAILED else None
+        """The failed write whose value the culprit observed, if that is the explanation."""
+        return self.operation if self.kind is ReasonKind.WRITE_FAILED else None
 
 
 def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof: Sequence[Operation]) -> Reason | None:
@@ -64,10 +65,10 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof:
             culprit, operations, proof
         )
     if before:
-        return Reason(FAILED, value, before[-1])
+        return Reason(ReasonKind.WRITE_FAILED, value, before[-1])
     if violation.grows:
         return None
-    return Reason(LATER, value, writers[0]) if writers else Reason(UNWRITTEN, value)
+    return Reason(ReasonKind.WRITTEN_LATER, value, writers[0]) if writers else Reason(ReasonKind.NEVER_WRITTEN, value)
 
 
 def _find_initial_value_conflict(
@@ -78,7 +79,10 @@ def _find_initial_value_conflict(
     if not _needs_initial_value(culprit, operations):
         return None
     observers = (o for o in proof if o.outcome == "ok" and o.f in ("read", "cas") and observed_value(o) != value)
-    return next((Reason(INITIAL, value, o) for o in observers if _needs_initial_value(o, operations)), None)
+    return next(
+        (Reason(ReasonKind.INITIAL_VALUE_CONFLICT, value, o) for o in observers if _needs_initial_value(o, operations)),
+        None,
+    )
 
 
 def _needs_initial_value(observer: Operation, operations: Sequence[Operation]) -> bool:
@@ -89,7 +93,7 @@ def _needs_initial_value(observer: Operation, operations: Sequence[Operation]) -
 
 def _may_have_written(operation: Operation, value: State) -> bool:
     if operation.f == "append":
-        return quoted_content(operation.value) in quoted_content(value)
+        return to_content(operation.value) in to_content(value)
     return operation.value == value
 
 
@@ -100,4 +104,4 @@ def _find_overwrite(
     last_written_at = max((o.returned_at for o in writers), default=-1)
     mutations = [o for o in proof if o.f != "read" and o.outcome == "ok" and o.value != value]
     later = [o for o in mutations if o.invoked_at > last_written_at and o.returned_at < culprit.invoked_at]
-    return Reason(OVERWRITTEN, value, later[0]) if later else None
+    return Reason(ReasonKind.OVERWRITTEN, value, later[0]) if later else None

@@ -1,12 +1,10 @@
-"""Checks the linearizability of one register's finished history, by replaying it through `linearizability.KeyHistory`.
+"""Checks the linearizability of one register's finished history, by replaying it through an `IncrementalChecker`.
 
 The register's initial value may be unknown: a history that starts with a read of 5 is valid only if the register
-already held 5. The checker therefore starts one *run* of the replay for each candidate initial value. It drops a run
-that finds a violation, and reports a violation only if no run remains.
+already held 5. Each possible initial value is therefore a *candidate* with its own `IncrementalChecker`. A candidate
+that finds a violation is dropped, and the history is non-linearizable only if no candidate remains.
 
-A *position* is the index of an invocation or completion in the history. An operation *observes* a value if it is a read
-that returns the value, or a compare-and-set (CAS) that expects it. A *record* is one invocation or completion.
-The type `State` is the register's value.
+A *record* is an invocation or a completion, and its *position* is its index in the history.
 """
 
 from __future__ import annotations
@@ -15,32 +13,33 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from cluster.check.bounds import Bounds
-from cluster.check.linearizability import KeyHistory
+from cluster.check.incremental_checker import IncrementalChecker
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register import Op
+from cluster.check.register_operations import RegisterOp
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 # All completions are known, so no read times out.
 _BOUNDS_OF_FINISHED_HISTORY = Bounds(read_timeout_us=NEVER, buffered_records_max=1_000, approximate=True)
-# The amount of work that `run_to_completion` requests in each call of `advance`.
+# The budget that `run_to_completion` passes to each call of `advance`.
 _SLICE_STEPS = 10_000
 
 
 class RegisterChecker:
-    """The resumable check of one register. Call `advance` until `state` holds a result.
+    """The resumable check of one register. Call `advance` until `verdict` is set.
 
     Attributes:
-        state: The result: "ok", "violated" or "unknown". It is "" while the register is undecided.
-        position: For "violated", the position at which the history stops being linearizable. For "unknown", the
-            position of a suspected violation that could not be proven; it is not positive if there is none.
+        verdict: "ok", "violated" or "unknown", or None while undecided.
+        violation_position: If the verdict is "violated", where the history stops being linearizable.
+        suspected_position: If the verdict is "unknown", where a violation was found but not proven, if anywhere.
         valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 
     def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> None:
         key = operations[0].key if operations else ""
-        self._runs = [
-            _CandidateRun((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in initial_values
+        self._candidates = [
+            _Candidate((value,), IncrementalChecker(key, _BOUNDS_OF_FINISHED_HISTORY, value))
+            for value in initial_values
         ]
         last = _find_last_observations(operations)
         # Keep the successful operations, and the other mutations whose value is observed later.
@@ -54,141 +53,143 @@ class RegisterChecker:
             if o.outcome in ("", "info"):
                 last_relevant = max(last[o.value], -1 if o.completed_at == NEVER else o.completed_at)
                 self._irrelevant_after.setdefault(last_relevant, []).append(o.number)
-        self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.completed_at)
-        self._steps_of_dropped_runs = 0
+        self._completions = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.completed_at)
+        self._steps_of_dropped_candidates = 0
         self.invocations_checked = self.completions_checked = 0
-        self.state = ""
-        self.position = -1
+        self.verdict: str | None = None
+        self.violation_position = -1
+        self.suspected_position: int | None = None
 
     @property
     def steps(self) -> int:
-        """The work done so far: the search steps that `KeyHistory` has taken in all runs."""
-        return self._steps_of_dropped_runs + sum(run.history.step_counter.steps for run in self._runs)
+        """The search steps taken so far, for all candidates."""
+        return self._steps_of_dropped_candidates + sum(
+            candidate.checker.step_counter.steps for candidate in self._candidates
+        )
 
     @property
     def valid_initial_values(self) -> tuple[State, ...]:
-        return tuple(start for run in self._runs for start in run.initial_values)
+        return tuple(value for candidate in self._candidates for value in candidate.initial_values)
 
-    def advance(self, steps: int) -> None:
-        """Continue until about `steps` more search steps have been taken, or that many records have been replayed."""
-        limit = self.steps + steps
-        if len(self._runs) == 1:
-            steps = self._advance_single_run(steps)
-        for _ in range(steps):
-            if self.completions_checked == len(self._returns):
+    def advance(self, budget: int) -> None:
+        """Replay at most `budget` more records. Stop early after about `budget` search steps."""
+        limit = self.steps + budget
+        records_left = budget
+        if len(self._candidates) == 1:
+            records_left -= self._replay_for_single_candidate(budget)
+            if self.verdict or self.completions_checked < len(self._completions):
+                return
+        for _ in range(records_left):
+            if self.completions_checked == len(self._completions):
                 self._finish()  # operations invoked after the last completion constrain nothing
             else:
-                self._check_next_record()
-            if self.state or self.steps >= limit:
+                self._replay_next_record()
+            if self.verdict or self.steps >= limit:
                 return
 
     def run_to_completion(self) -> None:
-        while not self.state:
+        while not self.verdict:
             self.advance(_SLICE_STEPS)
 
-    def _advance_single_run(self, steps: int) -> int:
-        """Do the work of `advance` faster, in the usual case that only one run remains.
-
-        Return the part of `steps` that `advance` may still use, which is 0 unless the history has ended.
-        """
-        history = self._runs[0].history
-        begins = self._invocations
-        returns = self._returns
-        pending = history.pending
-        step_counter = history.step_counter
+    def _replay_for_single_candidate(self, budget: int) -> int:
+        """Run the fast path of `advance`, for when one candidate remains. Return the number of records replayed."""
+        checker = self._candidates[0].checker
+        invocations = self._invocations
+        completions = self._completions
+        pending = checker.pending
+        step_counter = checker.step_counter
         invoked_count = self.invocations_checked
         completed_count = self.completions_checked
-        limit = step_counter.steps + steps
-        while steps and completed_count < len(returns) and step_counter.steps < limit:
-            steps -= 1
-            operation = returns[completed_count]
-            if invoked_count < len(begins) and begins[invoked_count].invoked_at < operation.completed_at:
-                history.check_event("invoke", _to_register_op(begins[invoked_count]))
+        limit = step_counter.steps + budget
+        replayed = 0
+        while replayed < budget and completed_count < len(completions) and step_counter.steps < limit:
+            replayed += 1
+            operation = completions[completed_count]
+            if invoked_count < len(invocations) and invocations[invoked_count].invoked_at < operation.completed_at:
+                checker.replay_record("invoke", _to_register_op(invocations[invoked_count]))
                 invoked_count += 1
                 continue
             completed_count += 1
-            history.check_event(operation.outcome, pending[operation.number])
+            checker.replay_record(operation.outcome, pending[operation.number])
             if operation.completed_at in self._irrelevant_after:
-                self._forget_operations(self._irrelevant_after.pop(operation.completed_at))
-            if history.state != OK:
-                self.invocations_checked = invoked_count
-                self.completions_checked = completed_count
-                self._drop_refuted_runs()
-                return 0
+                self._drop_operations(self._irrelevant_after.pop(operation.completed_at))
+            if checker.verdict != OK:
+                self._drop_refuted_candidates()
+                break
         self.invocations_checked = invoked_count
         self.completions_checked = completed_count
-        return steps if completed_count == len(returns) else 0
+        return replayed
 
-    def _check_next_record(self) -> None:
-        """Pass the next invocation or completion to every run."""
-        operation = self._returns[self.completions_checked]
+    def _replay_next_record(self) -> None:
+        """Pass the next record to every candidate."""
+        operation = self._completions[self.completions_checked]
         if (
             self.invocations_checked < len(self._invocations)
             and self._invocations[self.invocations_checked].invoked_at < operation.completed_at
         ):
             operation = self._invocations[self.invocations_checked]
             self.invocations_checked += 1
-            for run in self._runs:
-                run.history.check_event("invoke", _to_register_op(operation))
+            for candidate in self._candidates:
+                candidate.checker.replay_record("invoke", _to_register_op(operation))
         else:
             self.completions_checked += 1
-            for run in self._runs:
-                run.history.check_event(operation.outcome, run.history.pending[operation.number])
+            for candidate in self._candidates:
+                candidate.checker.replay_record(operation.outcome, candidate.checker.pending[operation.number])
             if operation.completed_at in self._irrelevant_after:
-                self._forget_operations(self._irrelevant_after.pop(operation.completed_at))
-        if len(self._runs) > 1:
-            self._drop_refuted_runs()
-            self._merge_equal_runs()
-        elif self._runs[0].history.state != OK:
-            self._drop_refuted_runs()
+                self._drop_operations(self._irrelevant_after.pop(operation.completed_at))
+        if len(self._candidates) > 1:
+            self._drop_refuted_candidates()
+            self._merge_equivalent_candidates()
+        elif self._candidates[0].checker.verdict != OK:
+            self._drop_refuted_candidates()
 
-    def _forget_operations(self, numbers: list[int]) -> None:
-        """Remove operations with an unknown outcome from every run, once they can no longer affect the result."""
-        for run in self._runs:
+    def _drop_operations(self, numbers: list[int]) -> None:
+        """Drop operations with an unknown outcome that can no longer affect the verdict."""
+        for candidate in self._candidates:
             for number in numbers:
-                run.history.forget(number)
+                candidate.checker.drop_operation(number)
 
     def _finish(self) -> None:
-        """Decide the result after the last completion."""
-        for run in self._runs:
-            run.history.advance(0, is_final=True)
-        self._drop_refuted_runs()
-        self.state = self.state or OK
+        """Set the verdict after the last completion."""
+        for candidate in self._candidates:
+            candidate.checker.finish()
+        self._drop_refuted_candidates()
+        self.verdict = self.verdict or OK
 
-    def _drop_refuted_runs(self) -> None:
-        """Drop the runs that found a violation, and record the furthest position that any of them reached."""
-        if any(run.history.state == UNKNOWN for run in self._runs):
-            self.state = UNKNOWN
-            self.position = max(run.history.violated_us for run in self._runs)
+    def _drop_refuted_candidates(self) -> None:
+        """Drop the candidates that found a violation. Set the verdict if none remains, or if one has given up."""
+        if any(candidate.checker.verdict == UNKNOWN for candidate in self._candidates):
+            self.verdict = UNKNOWN
+            self.suspected_position = max(candidate.checker.rejected_at_us for candidate in self._candidates) or None
             return
-        for run in self._runs:
-            if run.history.state == VIOLATED:
-                self.position = max(self.position, run.history.violated_us)
-                self._steps_of_dropped_runs += run.history.step_counter.steps
-        self._runs = [run for run in self._runs if run.history.state == OK]
-        if not self._runs:
-            self.state = VIOLATED
+        for candidate in self._candidates:
+            if candidate.checker.verdict == VIOLATED:
+                self.violation_position = max(self.violation_position, candidate.checker.rejected_at_us)
+                self._steps_of_dropped_candidates += candidate.checker.step_counter.steps
+        self._candidates = [candidate for candidate in self._candidates if candidate.checker.verdict == OK]
+        if not self._candidates:
+            self.verdict = VIOLATED
 
-    def _merge_equal_runs(self) -> None:
-        """Merge the runs whose replays have become equivalent, because they cannot differ again."""
+    def _merge_equivalent_candidates(self) -> None:
+        """Merge the candidates whose checkers have become equivalent, because they cannot differ again."""
         # This makes additional initial values cost nothing after the first write.
-        kept: list[_CandidateRun] = []
-        for run in self._runs:
-            same = next((n for n, other in enumerate(kept) if other.history.is_equivalent(run.history)), None)
+        kept: list[_Candidate] = []
+        for candidate in self._candidates:
+            same = next((n for n, other in enumerate(kept) if other.checker.is_equivalent(candidate.checker)), None)
             if same is None:
-                kept.append(run)
+                kept.append(candidate)
             else:
-                kept[same] = _CandidateRun((*kept[same].initial_values, *run.initial_values), kept[same].history)
-                kept[same].history.configurations.is_incomplete |= run.history.configurations.is_incomplete
-                self._steps_of_dropped_runs += run.history.step_counter.steps
-        self._runs = kept
+                kept[same] = _Candidate((*kept[same].initial_values, *candidate.initial_values), kept[same].checker)
+                kept[same].checker.tracker.is_incomplete |= candidate.checker.tracker.is_incomplete
+                self._steps_of_dropped_candidates += candidate.checker.step_counter.steps
+        self._candidates = kept
 
 
-class _CandidateRun(NamedTuple):
-    """One run of the replay, and the initial values that it stands for. It has several after runs were merged."""
+class _Candidate(NamedTuple):
+    """A checker and the initial value that it assumes, or several values after a merge."""
 
     initial_values: tuple[State, ...]
-    history: KeyHistory
+    checker: IncrementalChecker
 
 
 def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
@@ -216,9 +217,11 @@ def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]
     return last
 
 
-def _to_register_op(operation: Operation) -> Op:
-    """Convert an operation for `KeyHistory`. Positions serve as times, and the operation's number as its process."""
-    op = Op(operation.f, operation.number, operation.node, operation.invoked_at, operation.value, operation.expect)
+def _to_register_op(operation: Operation) -> RegisterOp:
+    """Convert an operation. Positions serve as times, and the operation's number as its process."""
+    op = RegisterOp(
+        operation.f, operation.number, operation.node, operation.invoked_at, operation.value, operation.expect
+    )
     op.outcome = operation.outcome
     op.returned_us = operation.completed_at
     return op

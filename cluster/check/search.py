@@ -1,14 +1,10 @@
 """A resumable depth-first search for a linearization (Wing & Gong 1993, with Lowe's memoization of visited nodes).
 
-The search looks for a valid order of the operations on one key. A *node* of the search is a partial linearization: the
-set of operations ordered so far, and the key's resulting state. A `StateGraph` supplies each node's successors, and the
-modules `burst` and `linearizations` implement it.
+A *node* is a partial linearization of one key's history: the operations ordered so far, and the key's resulting value.
+A `SearchGraph` supplies each node's successors. Memory grows with the nodes visited, not with the number of possible
+linearizations.
 
-A *step* expands one node. Memory grows with the steps taken, not with the number of possible linearizations.
-
-Invariants:
-- A result of True or False from `Search.advance` is certain. None means that the search is unfinished.
-- The search depends on neither time nor hash order, so a graph takes the same steps on every machine.
+The search depends on neither time nor hash order, so it visits the same nodes on every machine.
 """
 
 from __future__ import annotations
@@ -24,7 +20,7 @@ class SearchLimitExceeded(Exception):
 
 
 class StepCounter:
-    """Counts work independently of the machine: search steps, plus the comparisons made by the `register` module."""
+    """A machine-independent measure of work. One *step* is roughly one partial linearization examined."""
 
     __slots__ = ("steps",)
 
@@ -32,11 +28,11 @@ class StepCounter:
         self.steps = 0
 
 
-class StateGraph(Protocol[Node]):
+class SearchGraph(Protocol[Node]):
     """The graph of partial linearizations that `Search` explores."""
 
-    def normalize(self, node: Node) -> Node:
-        """Return the node after ordering every operation for which the search need not try alternatives."""
+    def apply_forced_operations(self, node: Node) -> Node:
+        """Extend a node with the operations that involve no choice, such as a read of the current value."""
 
     def is_complete(self, node: Node) -> bool:
         """Return whether every required operation is linearized."""
@@ -46,29 +42,29 @@ class StateGraph(Protocol[Node]):
 
 
 class Search(Generic[Node]):
-    """A search in progress. Call `advance` until it returns a result. `steps` counts the visited nodes."""
+    """A search in progress. Call `advance` until it returns True or False."""
 
     __slots__ = ("_graph", "_seen", "_stack")
 
-    def __init__(self, graph: StateGraph[Node], start_nodes: Iterable[Node]) -> None:
+    def __init__(self, graph: SearchGraph[Node], start_nodes: Iterable[Node]) -> None:
         self._graph = graph
         self._stack = list(start_nodes)
         self._seen: set[Node] = set()
 
     @property
-    def steps(self) -> int:
+    def nodes_visited(self) -> int:
         return len(self._seen)
 
-    def advance(self, steps: int) -> bool | None:
-        """Expand at most `steps` nodes. Return whether a complete node is reachable, or None if still undecided."""
+    def advance(self, nodes_max: int) -> bool | None:
+        """Visit at most `nodes_max` more nodes. Return whether a linearization exists, or None if still undecided."""
         graph = self._graph
         stack = self._stack
         seen = self._seen
-        limit = len(seen) + steps
+        limit = len(seen) + nodes_max
         while stack:
             if len(seen) >= limit:
                 return None
-            node = graph.normalize(stack.pop())
+            node = graph.apply_forced_operations(stack.pop())
             if graph.is_complete(node):
                 return True
             if node in seen:

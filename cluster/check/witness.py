@@ -27,13 +27,12 @@ from cluster.check.excerpt import (
     build_excerpt,
     drop_older_operations,
     drop_unobserved,
-    observed_value,
     prove_stale_read,
 )
 from cluster.check.history_checker import KeyViolation
-from cluster.check.models import State
+from cluster.check.models import State, observed_value
 from cluster.check.operations import NEVER, Operation, history_prefix
-from cluster.check.reasons import INITIAL, Reason, find_reason
+from cluster.check.reasons import Reason, ReasonKind, find_reason
 from cluster.check.search import SearchLimitExceeded
 
 POSSIBLE_VALUES_MAX = 8
@@ -100,7 +99,7 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
         value_before = _find_value_before(nearby, indexes[0], [nearby[index] for index in indexes], violation, checker)
     except SearchLimitExceeded:
         value_before = _last_successful_value(nearby[: indexes[0]])
-    if reason is not None and reason.kind == INITIAL and reason.operation is not None:
+    if reason is not None and reason.kind is ReasonKind.INITIAL_VALUE_CONFLICT and reason.operation is not None:
         value_before = observed_value(reason.operation)
     shown = tuple(
         _build_witness_operation(nearby, index, nearby[index] is culprit, violation, checker) for index in indexes

@@ -9,12 +9,11 @@ from __future__ import annotations
 import shlex
 from typing import Any, NamedTuple
 
-from cluster.check.excerpt import observed_value
 from cluster.check.formats.records import LINE_ORDER_SUFFIX, UNKNOWN_FIELD_PREFIX
 from cluster.check.history_checker import HistoryResult
-from cluster.check.models import State
+from cluster.check.models import State, observed_value
 from cluster.check.operations import Operations
-from cluster.check.reasons import FAILED, INITIAL, LATER, OVERWRITTEN, UNWRITTEN, Reason
+from cluster.check.reasons import Reason, ReasonKind
 from cluster.check.reporting.witness_diagram import (
     DEFAULT_WIDTH,
     describe_operation,
@@ -84,7 +83,7 @@ def format_details(
     for witness in witnesses:
         hint = (
             wrap_to_width(_SEPARATE_FILES_HINT, width)
-            if has_several_histories and witness.reason and witness.reason.kind == UNWRITTEN
+            if has_several_histories and witness.reason and witness.reason.kind is ReasonKind.NEVER_WRITTEN
             else []
         )
         lines += ["", *_format_headline(witness, width), *hint, "", *draw_witness(witness, width)]
@@ -128,13 +127,17 @@ def _format_headline(witness: Witness, width: int) -> list[str]:
             f"cannot be linearized{because}",
             width,
         ),
-        *(wrap_to_width(_FAIL_HINT, width) if witness.reason and witness.reason.kind == FAILED else ()),
+        *(
+            wrap_to_width(_FAIL_HINT, width)
+            if witness.reason and witness.reason.kind is ReasonKind.WRITE_FAILED
+            else ()
+        ),
         *wrap_to_width(f"{_initial_value_note(witness)}{_omission_note(witness)}", width),
     ]
 
 
 def _initial_value_note(witness: Witness) -> str:
-    if witness.reason is not None and witness.reason.kind == INITIAL:
+    if witness.reason is not None and witness.reason.kind is ReasonKind.INITIAL_VALUE_CONFLICT:
         return "no single initial value explains both operations"
     return f"value at the start of the diagram: {format_value(witness.value_before)}"
 
@@ -156,17 +159,17 @@ def _describe_reason(reason: Reason) -> str:
     operation = reason.operation
     if operation is None:
         return "no operation had deleted the value" if reason.value is None else f"no operation wrote {value}"
-    if reason.kind == INITIAL:
+    if reason.kind is ReasonKind.INITIAL_VALUE_CONFLICT:
         other = f"the {operation.name} by process {operation.process} (line {operation.line})"
         other_value = format_value(observed_value(operation))
         return f"this operation requires the initial value {value}, but {other} requires {other_value}"
-    if reason.kind == OVERWRITTEN:
+    if reason.kind is ReasonKind.OVERWRITTEN:
         new = "a delete" if operation.value is None else format_value(operation.value)
         return f"{value} was overwritten by {new} (line {operation.line}) before this operation started"
     writer = f"{value} was written only by process {operation.process}"
-    if reason.kind == FAILED:
+    if reason.kind is ReasonKind.WRITE_FAILED:
         return f"{writer}, and that {operation.name} was reported as failed (line {operation.line})"
-    assert reason.kind == LATER
+    assert reason.kind is ReasonKind.WRITTEN_LATER
     return f"{writer}, after this operation had finished (line {operation.line})"
 
 
@@ -275,7 +278,7 @@ def _witness_document(witness: Witness) -> dict[str, Any]:
 
 def _reason_document(reason: Reason) -> dict[str, Any]:
     return {
-        "kind": reason.kind,
+        "kind": reason.kind.value,
         "value": reason.value,
         "line": None if reason.operation is None else reason.operation.line,
     }

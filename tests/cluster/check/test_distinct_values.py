@@ -12,7 +12,7 @@ from cluster.check.operations import build_operations
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories
 from tests.cluster.check.histories import CorrectRegisters, random_history, with_distinct_writes
-from tests.cluster.check.test_history_checker import entries, is_checked
+from tests.cluster.check.test_history_checker import check_lines, entries
 from tests.marks import interpreted
 
 
@@ -50,10 +50,10 @@ def test_bug_in_the_fast_path_is_detected(broken: str, planted: object, monkeypa
 def test_fast_path_declines_duplicate_values() -> None:
     lines = histories.history("1 invoke w a\n1 ok w a\n2 invoke w a\n2 ok w a\n1 invoke r\n1 ok r a")
     assert not looked(lines)
-    assert is_checked(lines).verdict == "linearizable"
+    assert check_lines(lines).verdict == "linearizable"
 
 
 def test_long_history_costs_one_step_per_operation() -> None:
     lines = CorrectRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(2_000)
-    judgement = is_checked(lines)
+    judgement = check_lines(lines)
     assert (judgement.verdict, judgement.steps) == ("linearizable", sum(line.kind == "invoke" for line in lines))

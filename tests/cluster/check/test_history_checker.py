@@ -10,11 +10,21 @@ import pytest
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
-from cluster.check import excerpt, linearizations, register
-from cluster.check import history_checker as judging
+from cluster.check import (
+    excerpt,
+    history_checker,
+    indexed_history,
+    key_checker,
+    key_search,
+    linearizations,
+    register,
+    violation_locator,
+)
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.history_checker import HistoryResult, check_history
+from cluster.check.linearizations import LinearizationGraph
+from cluster.check.look_ahead import LookAhead
 from cluster.check.operations import build_operations
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
@@ -36,22 +46,22 @@ def entries(lines: list[HistoryLine]) -> list[HistoryEntry]:
     ]
 
 
-def is_checked(lines: list[HistoryLine], steps: int = judging.STEPS_MAX) -> HistoryResult:
+def check_lines(lines: list[HistoryLine], steps: int = history_checker.STEPS_MAX) -> HistoryResult:
     return check_history(build_operations(entries(lines)), steps)
 
 
-def judged_records(records: list[Record], steps: int = judging.STEPS_MAX) -> HistoryResult:
+def check_records(records: list[Record], steps: int = history_checker.STEPS_MAX) -> HistoryResult:
     return check_history(build_operations(read(objects.text(records))), steps)
 
 
-def places(judgement: HistoryResult) -> list[int]:
-    return [finding.place for finding in judgement.findings]
+def violation_positions(result: HistoryResult) -> list[int]:
+    return [finding.place for finding in result.findings]
 
 
 @pytest.fixture
 def step_by_step(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable the fast test for distinct values, so that every history reaches the full checkers."""
-    monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
+    monkeypatch.setattr(key_checker, "prove_linearizable", lambda operations, start: False)
 
 
 @pytest.fixture(params=["quick", "approximate", "search"])
@@ -61,7 +71,9 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
         for name in ("APPROXIMATE_CONFIGS_MAX", "APPROXIMATE_INDETERMINATE_MAX"):
             monkeypatch.setattr(register, name, 1)
     if request.param == "search":
-        monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
+        monkeypatch.setattr(
+            key_checker.RegisterChecker, "advance", lambda self, steps: setattr(self, "verdict", "unknown")
+        )
     return str(request.param)
 
 
@@ -71,12 +83,12 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
 @settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories())
 def test_registers_match_brute_force(lines: list[HistoryLine]) -> None:
-    judgement = is_checked(lines)
+    result = check_lines(lines)
     expected = histories.first_inexplicable(lines)
-    event(judgement.verdict)
-    assert places(judgement) == ([expected // 1_000] if expected else [])
+    event(result.verdict)
+    assert violation_positions(result) == ([expected // 1_000] if expected else [])
     answered = any(line.kind == "ok" for line in lines)
-    assert judgement.verdict == ("not-linearizable" if expected else "linearizable" if answered else "unknown")
+    assert result.verdict == ("not-linearizable" if expected else "linearizable" if answered else "unknown")
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([300, 1_500], [300]))
@@ -87,7 +99,7 @@ def test_wider_register_histories_match_brute_force(who: str, seeds: int) -> Non
         lines = random_history(rng, rng.randrange(4, 13), rng.randrange(3, 7), list("abc")[: rng.randrange(1, 4)])
         expected = histories.first_inexplicable(lines)
         found += expected is not None
-        assert places(is_checked(lines)) == ([expected // 1_000] if expected else []), seed
+        assert violation_positions(check_lines(lines)) == ([expected // 1_000] if expected else []), seed
     assert seeds // 10 < found < seeds * 9 // 10, "both verdicts occur"
 
 
@@ -100,10 +112,10 @@ def scattered_objects(rng: random.Random) -> tuple[list[Record], Any]:
 @given(seed=st.integers(0, 2**32))
 def test_appendable_objects_match_brute_force(seed: int) -> None:
     records, empty = scattered_objects(random.Random(seed))
-    judgement = judged_records(records)
+    result = check_records(records)
     expected = objects.first_inexplicable(records, empty)
-    event(judgement.verdict)
-    assert places(judgement) == ([expected] if expected else [])
+    event(result.verdict)
+    assert violation_positions(result) == ([expected] if expected else [])
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([500, 2_000], [500]))
@@ -114,34 +126,34 @@ def test_appendable_objects_match_brute_force_on_fixed_seeds(seeds: int) -> None
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
         found += expected is not None
-        assert places(judged_records(records)) == ([expected] if expected else []), seed
+        assert violation_positions(check_records(records)) == ([expected] if expected else []), seed
     assert found > seeds // 20
 
 
-@pytest.mark.parametrize("weakened", ["_is_unobservable", "_is_viable"])
-def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(linearizations.LinearizationGraph, weakened, lambda self, *_: weakened == "_is_viable")
+@pytest.mark.parametrize(("owner", "weakened"), [(LinearizationGraph, "_is_unobservable"), (LookAhead, "is_viable")])
+def test_pruning_does_not_change_the_verdict(owner: type, weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(owner, weakened, lambda self, *_: weakened == "is_viable")
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
-        assert places(judged_records(records)) == ([expected] if expected else []), seed
+        assert violation_positions(check_records(records)) == ([expected] if expected else []), seed
 
 
 @interpreted
 @pytest.mark.parametrize(
-    ("broken", "planted"),
+    ("owner", "broken", "planted"),
     [
-        ("_is_unobservable", lambda self, state, first: state is not None),
-        ("_is_viable", lambda self, node: node[0] is None),
+        (LinearizationGraph, "_is_unobservable", lambda self, state, first: state is not None),
+        (LookAhead, "is_viable", lambda self, node: node[0] is None),
     ],
 )
-def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(linearizations.LinearizationGraph, broken, planted)
+def test_unsound_pruning_is_detected(owner: type, broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(owner, broken, planted)
     wrong = 0
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
-        wrong += places(judged_records(records)) != ([expected] if expected else [])
+        wrong += violation_positions(check_records(records)) != ([expected] if expected else [])
     assert wrong > 0
 
 
@@ -207,9 +219,9 @@ def test_linearizable_objects(name: str) -> None:
 
 @pytest.mark.parametrize("name", BAD_KV)
 def test_non_linearizable_objects(name: str) -> None:
-    judgement = kv(BAD_KV[name])
-    assert judgement.verdict == "not-linearizable"
-    assert places(judgement) == [len(BAD_KV[name].splitlines())]
+    result = kv(BAD_KV[name])
+    assert result.verdict == "not-linearizable"
+    assert violation_positions(result) == [len(BAD_KV[name].splitlines())]
 
 
 @pytest.mark.parametrize(
@@ -233,8 +245,8 @@ def test_impossible_values_are_malformed(text: str) -> None:
 def test_150_concurrent_operations(shares: tuple[float, float, float], values: list[str]) -> None:
     for seed in range(3):
         lines = concurrent_history(random.Random(seed), 150, shares, values)
-        judgement = is_checked(lines)
-        assert (judgement.verdict, judgement.steps < 10_000) == ("linearizable", True), seed
+        result = check_lines(lines)
+        assert (result.verdict, result.steps < 10_000) == ("linearizable", True), seed
 
 
 PUT_APPEND_GET = "get get put append append append"
@@ -250,9 +262,9 @@ def test_step_count_is_independent_of_value_names() -> None:
             msgspec.structs.replace(line, value=tuple(value and prefix + value for value in line.value))
             for line in lines
         ]
-        judgement = is_checked(renamed)
-        assert judgement.verdict == "linearizable"
-        steps.add(judgement.steps)
+        result = check_lines(renamed)
+        assert result.verdict == "linearizable"
+        steps.add(result.steps)
     assert len(steps) == 1, steps
 
 
@@ -260,24 +272,28 @@ def test_step_count_is_independent_of_value_names() -> None:
 def test_long_append_histories_take_few_steps(clients: int) -> None:
     """Without look-ahead, a depth-first search is infeasible after a few hundred operations."""
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(1_000, clients, unknown=0.0)
-    judgement = judged_records(records)
-    assert (judgement.verdict, judgement.steps < 10_000) == ("linearizable", True), judgement.steps
+    result = check_records(records)
+    assert (result.verdict, result.steps < 10_000) == ("linearizable", True), result.steps
     middle = next(n for n, r in enumerate(records) if n > len(records) // 2 and r["type"] == "ok" and r["f"] == "get")
     records[middle] = {**records[middle], "value": "<never>"}
-    judgement = judged_records(records)
-    assert (judgement.verdict, places(judgement), judgement.steps < 10_000) == ("not-linearizable", [middle + 1], True)
+    result = check_records(records)
+    assert (result.verdict, violation_positions(result), result.steps < 10_000) == (
+        "not-linearizable",
+        [middle + 1],
+        True,
+    )
 
 
 def test_ten_thousand_operations_on_two_hundred_registers() -> None:
     lines = CorrectRegisters(5, 20, 200, unknown=0.01).run(10_000)
-    assert is_checked(lines).verdict == "linearizable"
+    assert check_lines(lines).verdict == "linearizable"
     reads = [n for n, line in enumerate(lines) if line.kind == "ok" and line.f == "read" and n > 15_000]
     key = lines[reads[0]].key
     old = next(line.value for line in lines if line.kind == "ok" and line.f == "write" and line.key == key)
     lines[reads[0]] = HistoryLine(lines[reads[0]].process, "ok", "read", key, old, 0, "n1")
-    judgement = is_checked(lines)
-    assert places(judgement) == [reads[0] + 1]
-    assert judgement.findings[0].key == f'"{key}"'
+    result = check_lines(lines)
+    assert violation_positions(result) == [reads[0] + 1]
+    assert result.findings[0].key == f'"{key}"'
 
 
 @pytest.mark.usefixtures("step_by_step")
@@ -286,9 +302,9 @@ def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     per_operation = []
     for operations in (2_000, 20_000):
         lines = CorrectRegisters(5, 8, 1, unknown=0.1).run(operations)
-        judgement = is_checked(lines)
-        assert judgement.verdict == "linearizable"
-        per_operation.append(judgement.steps / operations)
+        result = check_lines(lines)
+        assert result.verdict == "linearizable"
+        per_operation.append(result.steps / operations)
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
 
 
@@ -297,9 +313,9 @@ def test_indeterminate_writes_of_few_values_do_not_compound_the_cost() -> None:
     per_operation = []
     for operations in (2_000, 20_000):
         lines = CorrectRegisters(5, 6, 1, unknown=0.02, values=5).run(operations)
-        judgement = is_checked(lines)
-        assert judgement.verdict == "linearizable"
-        per_operation.append(judgement.steps / operations)
+        result = check_lines(lines)
+        assert result.verdict == "linearizable"
+        per_operation.append(result.steps / operations)
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
 
 
@@ -309,14 +325,14 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
     monkeypatch: pytest.MonkeyPatch, seeds: int
 ) -> None:
     """Any indeterminate write may be the source of a later read, so an exhaustive search never finishes."""
-    monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
+    monkeypatch.setattr(key_checker.RegisterChecker, "advance", lambda self, steps: setattr(self, "verdict", "unknown"))
     for seed in range(seeds):
         lines = CorrectRegisters(seed, 6, 1, unknown=0.01).run(2_000)
-        good = is_checked(lines)
+        good = check_lines(lines)
         reads = [n for n, line in enumerate(lines) if n > 3_600 and line.kind == "ok" and line.f == "read"]
         old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
         lines[reads[0]] = HistoryLine(lines[reads[0]].process, "ok", "read", lines[reads[0]].key, old, 0, "n1")
-        assert (good.verdict, places(is_checked(lines))) == ("linearizable", [reads[0] + 1]), seed
+        assert (good.verdict, violation_positions(check_lines(lines))) == ("linearizable", [reads[0] + 1]), seed
 
 
 @pytest.mark.usefixtures("step_by_step")
@@ -325,21 +341,18 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
 @pytest.mark.parametrize("seeds", exhaustive_except([150, 1_000], [150]))
 def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
-    monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
-    for name, value in (
-        ("_FULL_SEARCH_OPERATIONS_MAX", 0),
-        ("_STUCK_SLICES", 1),
-        ("SLICE_STEPS", 1),
-        ("_EXCERPT_OPERATIONS", size),
-    ):
-        monkeypatch.setattr(judging, name, value)
+    monkeypatch.setattr(key_checker.RegisterChecker, "advance", lambda self, steps: setattr(self, "verdict", "unknown"))
+    monkeypatch.setattr(violation_locator, "_SHORT_HISTORY_OPERATIONS_MAX", 0)
+    monkeypatch.setattr(violation_locator, "_EXCERPT_OPERATIONS", size)
+    monkeypatch.setattr(key_search, "_BLOCKED_CALLS_BEFORE_PROBE", 1)
+    monkeypatch.setattr(history_checker, "SLICE_STEPS", 1)
     monkeypatch.setattr(linearizations, "_SLICE_STEPS", 1)
     monkeypatch.setattr(excerpt, "_PRECEDING_OPERATIONS_KEPT", 2 * size)
     for seed in range(202_000, 202_000 + seeds):
         rng = random.Random(seed)
         values = list("abc")[: rng.randrange(1, 4)]
         lines = random_history(rng, rng.randrange(4, 13), rng.randrange(2, 5), values)
-        assert bool(is_checked(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
+        assert bool(check_lines(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
 
 
 # ---- bounds ---------------------------------------------------------------------------------------------------------
@@ -364,18 +377,18 @@ def stale(key: str) -> list[Record]:
 
 
 def test_reaching_a_limit_gives_unknown_with_a_reason() -> None:
-    judgement = judged_records(hard("h"), steps=300)
-    assert (judgement.verdict, judgement.findings) == ("unknown", ())
-    assert judgement.undecided == {'"h"': "search limit of 300 steps reached"}
-    assert judgement.steps < 300 + 2 * judging.SLICE_STEPS
+    result = check_records(hard("h"), steps=300)
+    assert (result.verdict, result.findings) == ("unknown", ())
+    assert result.undecided == {'"h"': "search limit of 300 steps reached"}
+    assert result.steps < 300 + 2 * history_checker.SLICE_STEPS
 
 
 def test_hard_key_does_not_hide_a_violation_on_another() -> None:
     hard_first = [*hard("h"), *[record for n in range(20) for record in stale(f"k{n}")]]
-    judgement = judged_records(hard_first, steps=50_000)
-    assert judgement.verdict == "not-linearizable"
-    assert '"k7"' in [finding.key for finding in judgement.findings]
-    assert judgement.steps < 20 * judging.SLICE_STEPS, "the hard key had its turns, and no more"
+    result = check_records(hard_first, steps=50_000)
+    assert result.verdict == "not-linearizable"
+    assert '"k7"' in [finding.key for finding in result.findings]
+    assert result.steps < 20 * history_checker.SLICE_STEPS, "the hard key had its turns, and no more"
 
 
 def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -393,17 +406,17 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
         rng = random.Random(seed)
         lines = random_history(rng, 12, 6, list("ab"))
         expected = histories.first_inexplicable(lines)
-        cases = [judging.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'], has_appends=False)]
-        judging._run_round_robin(cases, 10_000, lambda: False)
+        cases = [key_checker.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'])]
+        history_checker._run_round_robin(cases, 10_000)
         search_started += cases[0].uses_search
-        assert cases[0].state == ("violated" if expected else "ok"), seed
+        assert cases[0].result.verdict == ("violated" if expected else "ok"), seed
     assert search_started > 20
 
 
 def test_too_many_overlaps_give_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(linearizations, "OVERLAPS_MAX", 100)
-    judgement = judged_records(hard("h"))
-    assert (judgement.verdict, judgement.undecided) == ("unknown", {'"h"': "too many operations overlap"})
+    monkeypatch.setattr(indexed_history, "OVERLAPS_MAX", 100)
+    result = check_records(hard("h"))
+    assert (result.verdict, result.undecided) == ("unknown", {'"h"': "too many operations overlap"})
 
 
 @pytest.mark.parametrize(

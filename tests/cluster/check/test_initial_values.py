@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.check import history_checker as judging
+from cluster.check import key_checker
 from cluster.check.formats import read
 from cluster.check.history_checker import HistoryResult, check_history
 from cluster.check.initial_values import UNSTATED
@@ -18,7 +18,7 @@ from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store
-from tests.cluster.check.test_history_checker import entries, places
+from tests.cluster.check.test_history_checker import entries, violation_positions
 from tests.cluster.check.test_witness import proves
 from tests.marks import exhaustive_except
 
@@ -26,9 +26,11 @@ from tests.marks import exhaustive_except
 @pytest.fixture(params=["quick", "search"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Select the register checker or the depth-first search, which must agree."""
-    monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
+    monkeypatch.setattr(key_checker, "prove_linearizable", lambda operations, start: False)
     if request.param == "search":
-        monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
+        monkeypatch.setattr(
+            key_checker.RegisterChecker, "advance", lambda self, steps: setattr(self, "verdict", "unknown")
+        )
     return str(request.param)
 
 
@@ -81,7 +83,7 @@ def test_registers_match_brute_force_for_any_initial_value(who: str, seeds: int)
         judgement = unstated(lines)
         assert judgement.verdict == verdict, seed
         if verdict == "not-linearizable":
-            assert places(judgement) == [detail], seed
+            assert violation_positions(judgement) == [detail], seed
         else:
             assert judgement.first_values == ({'"x"': judgement.first_values['"x"']} if detail else {}), seed
             assert {value.strip('"') for value in judgement.first_values.get('"x"', ())} == (detail or set()), seed
@@ -122,7 +124,7 @@ def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) 
             assert bool(judgement.first_values) == (wanted == "unknown"), seed
         assert judgement.verdict == wanted, seed
         if wanted == "not-linearizable":
-            assert places(judgement) == [
+            assert violation_positions(judgement) == [
                 max(objects.first_inexplicable(records, empty, first) or 0 for first in firsts)
             ], seed
         verdicts[wanted] += 1

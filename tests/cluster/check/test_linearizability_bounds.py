@@ -91,7 +91,7 @@ def test_unsettled_key_is_not_retired(open_end: str) -> None:
 
 
 def test_evicted_retired_key_is_unknown() -> None:
-    checker = LiveChecker(Bounds(retired_keys_max=1))
+    checker = LiveChecker(Bounds(compacted_keys_max=1))
     for key in ("a", "b"):
         for line in history("1 invoke w v\n1 ok w v", key):
             checker.feed(line)
@@ -140,7 +140,7 @@ def test_memory_stays_bounded_over_a_long_history() -> None:
         checker.feed(line)
     histories = checker._keys.values()
     assert all(
-        len(key.buffered) < 50 and len(key.recent_operations) <= 64 and len(key.configurations.configs) < 50
+        len(key.buffered) < 50 and len(key._recent.operations) <= 64 and len(key.tracker.configs) < 50
         for key in histories
     )
 

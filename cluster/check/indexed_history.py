@@ -1,0 +1,78 @@
+"""Numbers one key's operations for the depth-first search, and records which of them overlap.
+
+Successful operations are numbered in completion order. A *mutation* is a write, an append or a compare-and-set.
+Mutations with an unknown outcome are *indeterminate*, and are numbered separately: each may take effect at any time
+after its invocation, or never.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.check.models import State, has_append
+from cluster.check.operations import NEVER, Operation
+from cluster.check.search import SearchLimitExceeded
+
+# A partial linearization: `(value, first_pending, done_ahead, done_indeterminate)`. It is a plain tuple for speed.
+# - `value`: the key's value after the operations that are linearized so far.
+# - `first_pending`: the index of the first successful operation that is not linearized yet.
+# - `done_ahead`: bit `i` is set if the successful operation `first_pending + i` is linearized.
+# - `done_indeterminate`: bit `i` is set if the indeterminate operation `i` is linearized.
+SearchNode = tuple[State, int, int, int]
+
+# Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
+# concurrency 10 over a million gives 10 million, which take 80 MB.
+OVERLAPS_MAX = 12_000_000
+
+
+class IndexedHistory:
+    """One key's operations. The constructor raises `SearchLimitExceeded` if too many overlap.
+
+    Attributes:
+        observers: The indexes of the successful reads and compare-and-sets, which each require a particular value.
+        open_reads: For each successful operation, the indexes of the reads that are in progress when it completes.
+        open_mutations: The same for the successful mutations.
+        indeterminate_invoked: For each successful operation, how many indeterminate ones precede its completion.
+    """
+
+    def __init__(self, operations: Sequence[Operation]) -> None:
+        self.successful = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.returned_at)
+        self.indeterminate = [o for o in operations if o.affects_linearizability and o.returned_at == NEVER]
+        self.has_appends = has_append(operations)
+        self.observers = [index for index, o in enumerate(self.successful) if o.f in ("read", "cas")]
+        self.open_reads: list[list[int]] = []
+        self.open_mutations: list[list[int]] = []
+        self.indeterminate_invoked: list[int] = []
+        self._index_overlaps()
+
+    def _index_overlaps(self) -> None:
+        successful = self.successful
+        by_invocation = sorted(range(len(successful)), key=lambda n: successful[n].invoked_at)
+        in_progress: dict[int, None] = {}
+        invoked_count = indeterminate_count = overlap_count = 0
+        for index, operation in enumerate(successful):
+            while (
+                invoked_count < len(by_invocation)
+                and successful[by_invocation[invoked_count]].invoked_at < operation.returned_at
+            ):
+                in_progress[by_invocation[invoked_count]] = None
+                invoked_count += 1
+            while (
+                indeterminate_count < len(self.indeterminate)
+                and self.indeterminate[indeterminate_count].invoked_at < operation.returned_at
+            ):
+                indeterminate_count += 1
+            overlap_count += len(in_progress)
+            if overlap_count > OVERLAPS_MAX:
+                raise SearchLimitExceeded("too many operations overlap")
+            # These are the operations that can be linearized next while `first_pending` is `index`: an operation takes
+            # effect between its invocation and its completion. A node's size thus depends on the concurrency, not on
+            # the length of the history.
+            self.open_reads.append([n for n in in_progress if successful[n].f == "read"])
+            self.open_mutations.append(sorted(n for n in in_progress if successful[n].f != "read"))
+            self.indeterminate_invoked.append(indeterminate_count)
+            del in_progress[index]
+        # After the last completion, only indeterminate operations can take effect.
+        self.open_reads.append([])
+        self.open_mutations.append([])
+        self.indeterminate_invoked.append(len(self.indeterminate))

@@ -1,0 +1,90 @@
+"""Prunes the depth-first search of a key with appends, by looking at the values that later operations need.
+
+For example, "a" and "b" are appended concurrently, and a later read returns "ba". A partial linearization that starts
+with "a" can be discarded at once, instead of when the search reaches the read.
+
+An *observer* is a read or a compare-and-set. Operations are identified by their index in an `IndexedHistory`.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from typing import NamedTuple
+
+from cluster.check.append_content import Content, may_become, may_contribute_to, to_content
+from cluster.check.indexed_history import IndexedHistory, SearchNode
+from cluster.check.models import observed_value
+from cluster.check.operations import Operation
+
+_OBSERVERS_MAX = 64  # the most observers that are tested per node
+_MUTATIONS_PER_STEP = 50  # examining this many mutations counts as one search step
+
+
+class _Contributors(NamedTuple):
+    """The mutations from `from_index` on that may be part of an observed value, each with its index."""
+
+    observed: Content
+    from_index: int
+    successful: list[tuple[int, Operation]]
+    indeterminate: list[tuple[int, Operation]]
+
+
+class LookAhead:
+    """Tests search nodes against the next few observers."""
+
+    def __init__(self, history: IndexedHistory) -> None:
+        self._history = history
+        self._contributors_by_observer: dict[int, _Contributors] = {}
+        self._mutations_examined = 0
+
+    @property
+    def steps(self) -> int:
+        """The work done so far, in search steps."""
+        return self._mutations_examined // _MUTATIONS_PER_STEP
+
+    def is_viable(self, node: SearchNode) -> bool:
+        """Return False if an upcoming observer can no longer get the value that it needs."""
+        _, first_pending, done_ahead, _ = node
+        history = self._history
+        observers = history.observers
+        at = bisect_left(observers, first_pending)
+        # Test as many observers as there are concurrent operations.
+        concurrency = len(history.open_reads[first_pending]) + len(history.open_mutations[first_pending])
+        tests_left = min(concurrency, _OBSERVERS_MAX)
+        while at < len(observers) and tests_left:
+            observer = observers[at]
+            if not done_ahead >> (observer - first_pending) & 1:
+                tests_left -= 1
+                if not self._can_value_still_arise(node, observer):
+                    return False
+            at += 1
+        return True
+
+    def _can_value_still_arise(self, node: SearchNode, observer_index: int) -> bool:
+        """Return whether appends can produce the observer's value, from the node's value or after a write."""
+        value, first_pending, done_ahead, done_indeterminate = node
+        contributors = self._find_contributors(observer_index, first_pending)
+        self._mutations_examined += 1 + len(contributors.successful) + len(contributors.indeterminate)
+        left = [
+            o for n, o in contributors.successful if n >= first_pending and not done_ahead >> (n - first_pending) & 1
+        ]
+        left += [o for n, o in contributors.indeterminate if not done_indeterminate >> n & 1]
+        bases = [to_content(value), *(to_content(o.value) for o in left if o.f != "append")]
+        pieces = [to_content(o.value) for o in left if o.f == "append"]
+        return any(may_become(base, contributors.observed, pieces) for base in bases)
+
+    def _find_contributors(self, observer_index: int, from_index: int) -> _Contributors:
+        contributors = self._contributors_by_observer.get(observer_index)
+        if contributors is None or contributors.from_index > from_index:
+            history = self._history
+            observed = to_content(observed_value(history.successful[observer_index]))
+            # Only mutations that were invoked before the observer completed count.
+            indexes = dict.fromkeys((*range(from_index, observer_index), *history.open_mutations[observer_index]))
+            indeterminate = history.indeterminate[: history.indeterminate_invoked[observer_index]]
+            contributors = self._contributors_by_observer[observer_index] = _Contributors(
+                observed,
+                from_index,
+                [(n, history.successful[n]) for n in indexes if may_contribute_to(history.successful[n], observed)],
+                [(n, o) for n, o in enumerate(indeterminate) if may_contribute_to(o, observed)],
+            )
+        return contributors

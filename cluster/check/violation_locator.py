@@ -1,0 +1,86 @@
+"""Finds the position at which one key's history stops being linearizable.
+
+In a short history, it bisects the prefixes. In a long history, checking a whole prefix is too slow, so it checks an
+*excerpt*: only the last few operations of the prefix, starting from any value. Since an excerpt assumes nothing about
+the earlier operations, a violation in it is a violation of the whole history.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Sequence
+
+from cluster.check.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
+from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
+from cluster.check.models import State, has_append
+from cluster.check.operations import Operation, Position, history_prefix
+from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
+
+_SHORT_HISTORY_OPERATIONS_MAX = 1_000
+_PREFIX_STEPS_MAX = 2_000  # the step limit for checking one prefix of a short history
+_EXCERPT_OPERATIONS = 25  # the length of an excerpt
+_EXCERPTS_MAX = 100  # the most excerpts that are checked in one attempt
+
+
+class ViolationLocator:
+    """Locates a violation in the operations of one key, which may have started with any of `initial_values`."""
+
+    def __init__(self, operations: Sequence[Operation], initial_values: tuple[State, ...]) -> None:
+        self._operations = operations
+        self._initial_values = initial_values
+        self._is_long = len(operations) > _SHORT_HISTORY_OPERATIONS_MAX
+
+    def find_earliest(self, blocked_position: Position, end_position: Position) -> Position:
+        """Return the end of the shortest non-linearizable prefix, after a search has failed.
+
+        The search covered the history before `end_position`, and could not pass the completion at `blocked_position`.
+        """
+        # The prefix that ends at `blocked_position` may still be linearizable, because operations that complete later
+        # count as pending in it. Longer prefixes are therefore tried too.
+        ends = {o.returned_at for o in self._operations if o.outcome in ("ok", "fail")}
+        positions = sorted(position for position in ends if blocked_position <= position < end_position)
+        if self._is_long:
+            # If the excerpts are inconclusive, report the completion that the search could not pass.
+            return self._check_excerpts(blocked_position, positions) or blocked_position
+
+        def is_linearizable(count: int) -> bool:
+            return self._check_prefix(positions[count - 1]) is not False
+
+        reach = 1  # the position is usually close, so search exponentially before bisecting
+        while reach < len(positions) and is_linearizable(reach):
+            reach = 2 * reach + 1
+        return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable) - 1]
+
+    def probe_near(self, position: Position) -> Position | None:
+        """Look for a violation at or soon after `position`, in a long history that is still undecided.
+
+        Return None if none is proven, or if the history is short.
+        """
+        if not self._is_long:
+            return None
+        ends = sorted(o.returned_at for o in self._operations if o.outcome == "ok" and o.returned_at >= position)
+        return self._check_excerpts(position, ends)
+
+    def _check_excerpts(self, near: Position, ends: Sequence[Position]) -> Position | None:
+        """Check the excerpt that ends at each of `ends`, and return the first end that proves a violation."""
+        at = bisect_left(self._operations, near, key=lambda o: o.invoked_at)
+        nearby, dropped_count = drop_older_operations(self._operations[: at + _EXCERPTS_MAX], at)
+        initial_values = None if dropped_count else self._initial_values
+        checker = BudgetedChecker(has_append(self._operations))
+        for end in ends[:_EXCERPTS_MAX]:
+            prefix = history_prefix(nearby, end)
+            last = next((n for n, o in enumerate(prefix) if o.returned_at == end), -1)
+            if not checker.has_appends and last >= 0 and prove_stale_read(prefix, last, initial_values):
+                return end
+            excerpt = build_excerpt(prefix, len(prefix) - _EXCERPT_OPERATIONS, initial_values)
+            if checker.is_linearizable(excerpt) is False:
+                return end
+        return None
+
+    def _check_prefix(self, end: Position) -> bool | None:
+        """Return whether the history up to `end` is linearizable, or None if a limit was reached."""
+        try:
+            graph = LinearizationGraph(history_prefix(self._operations, end))
+        except SearchLimitExceeded:
+            return None
+        return LinearizationSearch(graph, self._initial_values[0], self._initial_values[1:]).advance(_PREFIX_STEPS_MAX)
