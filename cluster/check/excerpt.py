@@ -24,7 +24,7 @@ import msgspec
 from cluster.check.append_content import may_contribute_to, to_content
 from cluster.check.initial_values import infer_initial_values
 from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableValues
-from cluster.check.models import UNOBSERVABLE, State, observed_value
+from cluster.check.models import UNOBSERVABLE, State, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
@@ -64,7 +64,8 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
         o for o in history[:start_index] if o.returned_at > invoked_at and o.f != "read" and o.affects_linearizability
     ]
     indeterminate = [o for o in pending if o.returned_at == NEVER]
-    needed = _find_observed_indeterminate(indeterminate, [*recent, *(o for o in pending if o.returned_at != NEVER)])
+    others = [*recent, *(o for o in pending if o.returned_at != NEVER)]
+    needed = _find_observed_indeterminate(indeterminate, others, has_append([*indeterminate, *others]))
     kept = [_with_unknown_outcome(o) for o in pending if o.returned_at != NEVER or o in needed]
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
@@ -90,13 +91,15 @@ def _with_unknown_outcome(operation: Operation) -> Operation:
     return indeterminate
 
 
-def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
+def _find_observed_indeterminate(
+    indeterminate: Sequence[Operation], recent: Sequence[Operation], has_appends: bool
+) -> set[Operation]:
     """Return the indeterminate operations that may have led to a value that an operation in `recent` observed."""
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
     changed = True
     while changed:
-        more = [o for o in indeterminate if o not in found and may_have_produced(o, wanted)]
+        more = _find_producers((o for o in indeterminate if o not in found), wanted, has_appends)
         found.update(more)
         # A CAS in the result also needs the operations that may have produced its expected value.
         wanted |= {o.expect for o in more if o.f == "cas"}
@@ -104,11 +107,13 @@ def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Seq
     return found
 
 
-def may_have_produced(operation: Operation, values: set[State]) -> bool:
-    """Return whether a mutation may have contributed to one of `values`. There are no false negatives."""
-    if operation.f == "append":
-        return any(may_contribute_to(operation, value or "") for value in values)
-    return operation.value in values
+def _find_producers(mutations: Iterable[Operation], values: set[State], has_appends: bool) -> list[Operation]:
+    """Return the mutations that may have contributed to one of `values`. There are no false negatives."""
+    if not has_appends:
+        return [o for o in mutations if o.value in values]
+    # A write may be the start of an observed value, and an append may be any part of it.
+    contents = [to_content(value) for value in values]
+    return [o for o in mutations if any(may_contribute_to(o, content) for content in contents)]
 
 
 def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[State, ...]:
@@ -233,8 +238,7 @@ def drop_unobserved(
     removed = {o for o in to_remove if o is not culprit}
     while True:
         values = {observed_value(o) for o in operations if o not in removed and o.f in ("read", "cas")}
-        texts: set[State] = {to_content(value) for value in values} if has_appends else values
-        restored = {o for o in removed if o.f != "read" and may_have_produced(o, texts)}
+        restored = _find_producers((o for o in removed if o.f != "read"), values, has_appends)
         if not restored:
             return [o for o in operations if o not in removed]
-        removed -= restored
+        removed.difference_update(restored)
