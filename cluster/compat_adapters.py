@@ -1,9 +1,18 @@
 """Backward-compatible implementations of functions and classes that were removed from the released Python API.
 
-`cluster.compat.table` redirects the removed names to this module; no other code uses it. The names of methods,
-parameters and attributes are those of the earlier release, and must not change.
+`cluster.compat.table` redirects the removed names to this module; no other code uses it. The released names must not
+change. Their replacements are:
 
-The functions with a `self` parameter stand in for a removed method and a removed property of `Raft`.
+| Released name                | Replacement                                 |
+|------------------------------|---------------------------------------------|
+| `Quick`                      | `RegisterChecker`                           |
+| `Quick.hear`, `hear_all`     | `advance`, `run_to_completion`              |
+| `Quick.state`, `place`       | `verdict`, `violation_position`             |
+| `canonical`, `resolved`      | The `BaseCommand` methods of the same names |
+| `verb_of`                    | `BaseCommand.verb`                          |
+| `targets_of`, `pairs_of`     | `affected_nodes`, `affected_links`          |
+| `Raft.against`               | `change_rejection_reason`                   |
+| `Raft.transfer_target`       | `Raft.state.transfer.target`                |
 """
 
 from __future__ import annotations
@@ -23,14 +32,14 @@ from cluster.core.types import NodeId
 
 
 class Quick:
-    """An incremental linearizability check of the operations on one register. `RegisterChecker` replaces it.
+    """The released interface of `RegisterChecker`: an incremental linearizability check of one register.
 
-    The constructor takes the history to check, and the register's initial value as `state`. That argument is unrelated
-    to the attribute of the same name.
+    Args:
+        state: The register's initial value.
 
     Attributes:
         state: The verdict: "ok", "violated" or "unknown", or "" while the check is incomplete.
-        place: After a violation, the position in the history at which it was found.
+        place: The position of the violation in the history, if there is one.
     """
 
     def __init__(self, operations: Sequence[Operation], state: State = None) -> None:
@@ -85,12 +94,12 @@ def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:
 
 
 def raft_against(self: Raft, change: ChangeMembership) -> str:
-    """Return why the membership change would be rejected now, or "" if it can start."""
+    """Implement `Raft.against`: return why a membership change would be rejected now, or "" if it can start."""
     return change_rejection_reason(self.state, change)
 
 
 def _transfer_target(self: Raft) -> NodeId | None:
-    """Return the target of the leadership transfer in progress, if there is one."""
+    """Implement `Raft.transfer_target`: return the target of the leadership transfer in progress, if any."""
     transfer = self.state.transfer
     return None if transfer is None else transfer.target
 

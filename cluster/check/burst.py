@@ -30,7 +30,7 @@ class BurstGraph:
     Args:
         start_configs: The configurations before the burst.
         pending: The operations that were invoked before the burst and had not completed when it began.
-        events: The invocations and completions of the burst, in history order.
+        records: The invocations and completions of the burst, in history order.
         step_counter: Accumulates the search steps taken.
     """
 

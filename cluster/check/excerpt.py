@@ -71,7 +71,7 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
 
 
 def drop_older_operations(history: Sequence[Operation], start_index: int) -> tuple[list[Operation], int]:
-    """Drop the operations that are more than `_PRECEDING_OPERATIONS_KEPT` positions before `start_index`.
+    """Drop the operations that are more than `_PRECEDING_OPERATIONS_KEPT` places before `start_index`.
 
     Return the remaining operations and the number dropped.
     """

@@ -18,9 +18,9 @@ from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 # The parser of each format, by name. A parser takes the text and a counter for skipped input.
 FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] = {
-    "jsonl": jsonl.entries,
-    "edn": jepsen_edn.entries,
-    "jepsen-log": jepsen_log.entries,
+    "jsonl": jsonl.parse_entries,
+    "edn": jepsen_edn.parse_entries,
+    "jepsen-log": jepsen_log.parse_entries,
 }
 
 _ANSI_COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
@@ -68,7 +68,7 @@ def entries(text: str, format_name: str = "", skipped: SkipReasons | None = None
 
 
 def read(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
-    """Parse a history into a list; see `entries`."""
+    """Parse a history into a list; see `parse_entries`."""
     return list(entries(text, format_name, skipped))
 
 

@@ -17,7 +17,7 @@ from cluster.check.formats.records import RecordParser
 _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
 
-def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records, counting skipped input in `skipped`. Raise `Malformed` for an invalid record."""
     skipped = SkipReasons() if skipped is None else skipped
     parser = RecordParser(skipped, reset_empties_store=False)

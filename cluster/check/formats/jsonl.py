@@ -1,243 +1,54 @@
 """Parses a history of client operations in JSON, the format that `faultline export --to history` writes.
 
-The input is a sequence or array of *records*: JSON objects, each on one or more lines. The module `records` describes
-their fields. Each record of a client's invocation or completion becomes an *entry* (`HistoryEntry`), whose values have
-the same Python types as those that the EDN parser (`edn`) returns.
-
-A *reset* also becomes an entry. It is a record of the fault injector (the process `nemesis`) which says that every key
-of the store was emptied.
+The input is a sequence or array of *records*: JSON objects, with the fields that the module `records` describes. Each
+record of an invocation or a completion becomes a `HistoryEntry`.
 """
 
 from __future__ import annotations
 
 import json
-import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-import msgspec
-
-from cluster.check.formats.edn import BLANK, DEPTH_MAX, NUMBER_TOO_LONG, RECORD_TOO_LONG, edn_text
-from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.json_decoder import convert_fields, decode_values
 from cluster.check.formats.records import RecordParser
 from cluster.check.formats.uniform_jsonl import parse_uniform_prefix, split_chunks
-from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.history_json import to_json_record
-from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX
-
-_LISTS_AND_FLOATS: frozenset[type] = frozenset((list, dict, float))
-_BLANKS = re.compile(f"[{BLANK}]*")
-_TRAILING_COMMA = re.compile(r",\s*([]}])")
-_UNEXPECTED_WORD = re.compile(r"[^\s\"',:;{}\[\]]{1,40}|.", re.DOTALL)  # the token at a parse error
-_QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
 
-def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the entries of a history, counting skipped input in `skipped`. Raise `Malformed` for invalid input."""
     skipped = SkipReasons() if skipped is None else skipped
-    # A reset is a nemesis `reset` without a value. Jepsen's nemesis uses the same name for clock resets, but lists the
-    # nodes in the value.
+    # In this format, a nemesis `reset` without a value means that the store was emptied. Jepsen's nemesis uses the same
+    # name for clock resets, but lists the nodes in the value.
     parser = RecordParser(skipped, reset_empties_store=True)
     chunks = split_chunks(text)
     del text  # otherwise a long history stays in memory both as text and as entries
-    at, line = yield from parse_uniform_prefix(chunks, parser)
+    offset, line_number = yield from parse_uniform_prefix(chunks, parser)
     chunks.reverse()
-    yield from _convert_records(_decode_values("".join(chunks), skipped, at, line), parser)
+    yield from _convert_records(decode_values("".join(chunks), skipped, offset, line_number), parser)
 
 
-def entries_of_recording(lines: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Convert the history of a lab recording to entries. The `line` of each entry is its 1-based record number."""
+def entries_of_recording(records: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+    """Convert the history of a lab recording to entries, which are numbered from 1 in their `line` field."""
     return _convert_records(
-        (
-            (_convert_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
-            for number, line in enumerate(lines, 1)
-        ),
+        ((convert_fields(to_json_record(record), number), number) for number, record in enumerate(records, 1)),
         RecordParser(SkipReasons() if skipped is None else skipped, reset_empties_store=True),
     )
 
 
 def _convert_records(records: Iterable[tuple[Any, int]], parser: RecordParser) -> Iterator[HistoryEntry]:
-    """Convert decoded records, whose values already use the types of `edn`, to entries."""
-    for found, line in records:
-        if not isinstance(found, dict):
-            raise Malformed(line, f"not a JSON object: {json.dumps(found)[:40]}")
-        if "event" in found and "at_us" in found:
+    """Convert (decoded record, line number) pairs to entries."""
+    for record, line_number in records:
+        if not isinstance(record, dict):
+            raise Malformed(line_number, f"not a JSON object: {json.dumps(record)[:40]}")
+        if "event" in record and "at_us" in record:
             raise Malformed(
-                line, "this is an exported event, not an operation: use `faultline export FILE --to history`"
+                line_number, "this is an exported event, not an operation: use `faultline export FILE --to history`"
             )
-        entry = parser.parse_record(found, line)
+        entry = parser.parse_record(record, line_number)
         if entry is not None:
             yield entry
     parser.finish()
-
-
-def _convert_fields(record: Any, line: int, types_to_convert: frozenset[type]) -> Any:
-    """Convert, in place, the fields whose type is in `types_to_convert`, using `_to_edn_value`."""
-    if type(record) is dict:
-        for name, value in record.items():
-            if type(value) in types_to_convert:
-                record[name] = _to_edn_value(value, line)
-    return record
-
-
-def _to_edn_value(value: Any, line: int, depth: int = 0) -> Any:
-    """Convert a JSON value to the types of `edn`. Raise `Malformed` for deep nesting, invalid Unicode or infinity."""
-    if depth > DEPTH_MAX:
-        raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels")
-    if isinstance(value, str):
-        if not value.isascii() and any("\ud800" <= character <= "\udfff" for character in value):
-            raise Malformed(line, "unpaired surrogate in a string")
-    elif isinstance(value, list):
-        return tuple(_to_edn_value(item, line, depth + 1) for item in value)
-    elif isinstance(value, dict):
-        return {edn_text(key): _to_edn_value(item, line, depth + 1) for key, item in value.items()}
-    elif isinstance(value, float) and abs(value) == float("inf"):
-        raise Malformed(line, "number out of range")
-    return value
-
-
-# ---- decoding -------------------------------------------------------------------------------------------------------
-
-
-def _object_without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) < len(pairs):
-        counts = Counter(name for name, _ in pairs)
-        raise ValueError(f"duplicate field {next(name for name in counts if counts[name] > 1)!r}")
-    return found
-
-
-def _reject_constant(name: str) -> None:
-    raise ValueError(f"{name} is not a valid number")
-
-
-def _parse_bounded_int(digits: str) -> int:
-    if len(digits) > HISTORY_VALUE_DIGITS_MAX:
-        raise ValueError(NUMBER_TOO_LONG)
-    return int(digits)
-
-
-_decode_strict = json.JSONDecoder(
-    object_pairs_hook=_object_without_duplicates, parse_constant=_reject_constant, parse_int=_parse_bounded_int
-).raw_decode
-
-
-class _BoundedDecoder:
-    """Decodes values from a sliding window of the text, so that an oversized record is rejected before it is built."""
-
-    def __init__(self, text: str) -> None:
-        self._text = text
-        self._window = ""
-        self._start = 0
-
-    def decode(self, offset: int, line: int) -> tuple[Any, int]:
-        """Return the value at `offset` and its end offset. Raise `Malformed` if it is invalid or too long."""
-        if not self._window or offset - self._start >= HISTORY_RECORD_CHARS_MAX:
-            self._start = offset
-            self._window = self._text[offset : offset + 2 * HISTORY_RECORD_CHARS_MAX]
-        window_offset = offset - self._start
-        try:
-            value, end = _decode_strict(self._window, window_offset)
-        except json.JSONDecodeError as error:
-            stopped = len(self._window) if error.msg.startswith("Unterminated") else error.pos
-            if stopped - window_offset > HISTORY_RECORD_CHARS_MAX:
-                raise Malformed(line, RECORD_TOO_LONG) from None
-            raise _build_syntax_error(self._window, window_offset, line, error) from None
-        except ValueError as error:
-            raise Malformed(line, f"invalid JSON: {error}") from None
-        except RecursionError:
-            raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels") from None
-        if end - window_offset > HISTORY_RECORD_CHARS_MAX:
-            raise Malformed(line, RECORD_TOO_LONG)
-        return value, self._start + end
-
-
-_decode_fast = msgspec.json.Decoder().decode
-
-
-def _decode_single_line(line: str) -> dict[str, Any] | None:
-    """Decode a record that fills one line. Return None to fall back to the slower `_BoundedDecoder`."""
-    try:
-        found: dict[str, Any] = _decode_fast(line)
-        # This decoder is four times faster but accepts duplicate fields, so require exactly one colon per field.
-        if line.count(":") != len(found):
-            return None
-        if "[" in line:
-            for name, value in found.items():
-                if type(value) is list:
-                    found[name] = _to_edn_value(value, 0)
-    except (*UNDECODABLE, RecursionError, Malformed):
-        return None
-    return found
-
-
-def _decode_values(text: str, skipped: SkipReasons, offset: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
-    """Yield each value from `offset` on, with its line. Raise `Malformed` for invalid JSON.
-
-    The items of a top-level array are yielded individually.
-    """
-    # Only an escape can produce an unpaired surrogate.
-    types_to_convert = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
-    began = offset
-    array_line = 0  # the line of the unclosed top-level array, if any
-    decoder = _BoundedDecoder(text)
-    line_end = -1
-    while True:
-        if not text.startswith("\n{", offset):
-            offset = _BLANKS.match(text, offset).end()  # type: ignore[union-attr]  # it matches everywhere
-        else:
-            offset += 1
-        line += text.count("\n", began, offset)
-        began = offset
-        if offset == len(text):
-            break
-        if text[offset] != "{":
-            comment = COMMENT.match(text, offset)
-            if comment:
-                offset = comment.end()
-                skipped["lines of comment"] += 1
-                continue
-            if text[offset] == ("]" if array_line else "["):
-                array_line = 0 if array_line else line
-                offset = offset + 1
-                continue
-        if offset > line_end:  # once per line: a whole history may be on one line
-            line_end = text.find("\n", offset)
-            line_end = len(text) if line_end < 0 else line_end
-            is_short = line_end - offset <= HISTORY_RECORD_CHARS_MAX
-            found = (
-                _decode_single_line(text[offset:line_end])
-                if is_short and text.endswith("}", offset, line_end)
-                else None
-            )
-            if found is not None:
-                yield found, line
-                offset = line_end
-                continue
-        value, offset = decoder.decode(offset, line)
-        yield _convert_fields(value, line, types_to_convert), line
-    if array_line:
-        raise Malformed(array_line, "invalid JSON: '[' is never closed")
-
-
-def _build_syntax_error(text: str, offset: int, line: int, error: json.JSONDecodeError) -> Malformed:
-    """Describe a JSON syntax error. A missing token is reported on the line of the token before it."""
-    # Python 3.13 points at a trailing comma; earlier versions point at the next token.
-    comma = text.rfind(",", offset, error.pos + 1)
-    closed = _TRAILING_COMMA.match(text, comma) if comma >= 0 else None
-    if closed is not None and closed.end() > error.pos:
-        return Malformed(line + text.count("\n", offset, comma), f"invalid JSON: trailing comma before {closed[1]}")
-    error_offset = len(text[offset : error.pos].rstrip())
-    found = _UNEXPECTED_WORD.match(text, error.pos)
-    reason = error.msg.removesuffix(" at").removesuffix(" starting")
-    if found is None:
-        reason += " at the end of the file"
-    elif found[0][0] in _QUOTES:
-        reason += f": strings need double quotes, not {found[0][0]}"
-    elif found[0][0] != '"':
-        separator = ", not" if reason.startswith("Expecting") else ":"
-        token = found[0] if found[0].isprintable() else ascii(found[0])
-        reason += f"{separator} {token}"
-    return Malformed(line + text.count("\n", offset, offset + error_offset), f"invalid JSON: {reason}")

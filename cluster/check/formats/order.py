@@ -1,13 +1,7 @@
 """Puts the entries of a history file into real-time order, which the linearizability checker requires.
 
-The first rule that applies determines the order:
-- If every entry has an `index`, entries are sorted by index.
-- If no entry has an `index`, every entry has a time, and the times are not all equal, entries are sorted by time. Among
-  entries with the same time, invocations come first, but each process keeps its own order.
-- Otherwise, entries keep their order in the file.
-
-If only some entries have the sort field (index or time), the values that are present must already be in order.
-Otherwise the history is rejected.
+The sort field is `index` if any entry has one, and otherwise the time. If some entries lack the sort field, the order
+in the file is kept, and the history is rejected if the other entries contradict that order.
 """
 
 from __future__ import annotations
@@ -20,23 +14,45 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     """Sort the list in place and return it. Raise `Malformed` for a duplicate index or a missing sort field."""
-    if _all_have_field("index", entries):
-        entries.sort(key=attrgetter("index"))
-        for before, entry in pairwise(entries):
-            if before.index == entry.index:
-                raise Malformed(
-                    entry.line,
-                    f"duplicate index {entry.index}: each record needs its own index, "
-                    "including the two records of one operation",
-                )
-    elif (
-        all(entry.index is None for entry in entries)
-        and _all_have_field("time_ns", entries)
-        and _have_different_times(entries)
-    ):
+    if any(entry.index is not None for entry in entries):
+        _sort_by_index(entries)
+    else:
+        _sort_by_time(entries)
+    return entries
+
+
+def _sort_by_index(entries: list[HistoryEntry]) -> None:
+    indexes = [entry.index for entry in entries]
+    if None in indexes:
+        _require_file_order(entries, indexes, "index")
+        return
+    entries.sort(key=attrgetter("index"))
+    for before, entry in pairwise(entries):
+        if before.index == entry.index:
+            raise Malformed(
+                entry.line,
+                f"duplicate index {entry.index}: each record needs its own index, "
+                "including the two records of one operation",
+            )
+
+
+def _sort_by_time(entries: list[HistoryEntry]) -> None:
+    times = [entry.time_ns for entry in entries]
+    if None in times:
+        _require_file_order(entries, times, "time")
+    elif any(time != times[0] for time in times):  # a constant time says nothing about the order
         entries.sort(key=attrgetter("time_ns"))
         _overlap_simultaneous_entries(entries)
-    return entries
+
+
+def _require_file_order(entries: list[HistoryEntry], sort_values: list[int | None], field_name: str) -> None:
+    """Raise `Malformed` if the entries need sorting, which is impossible because some lack the sort field."""
+    present = [value for value in sort_values if value is not None]
+    if any(before > after for before, after in pairwise(present)):
+        raise Malformed(
+            entries[sort_values.index(None)].line,
+            f"record has no {field_name}, which is needed to sort the records: add it, or remove it from all records",
+        )
 
 
 def is_in_order(previous: HistoryEntry, entry: HistoryEntry) -> bool:
@@ -48,27 +64,8 @@ def is_in_order(previous: HistoryEntry, entry: HistoryEntry) -> bool:
     return entry.index is previous.index and entry.time_ns is previous.time_ns
 
 
-def _have_different_times(entries: list[HistoryEntry]) -> bool:
-    return any(entry.time_ns != entries[0].time_ns for entry in entries)
-
-
-def _all_have_field(field: str, entries: list[HistoryEntry]) -> bool:
-    """Return whether every entry has `field`. Raise `Malformed` if only some have it and they are out of order."""
-    values = list(map(attrgetter(field), entries))
-    if None not in values:
-        return bool(values)
-    present = [value for value in values if value is not None]
-    if any(before > after for before, after in pairwise(present)):
-        name = field.removesuffix("_ns")
-        raise Malformed(
-            entries[values.index(None)].line,
-            f"record has no {name}, which is needed to sort the records: add it, or remove it from all records",
-        )
-    return False
-
-
 def _overlap_simultaneous_entries(entries: list[HistoryEntry]) -> None:
-    """Reorder each run of entries with equal times, in place, to maximize concurrency."""
+    """Put invocations first among entries with the same time, so that a tie counts as an overlap."""
     start = 0
     for index in range(1, len(entries) + 1):
         if index == len(entries) or entries[index].time_ns != entries[start].time_ns:
@@ -81,11 +78,11 @@ def _invocations_first(simultaneous: list[HistoryEntry]) -> list[HistoryEntry]:
     """Move invocations before completions, preserving the order within each process."""
     first: list[HistoryEntry] = []
     later: list[HistoryEntry] = []
-    busy: set[str | None] = set()
+    delayed_processes: set[str | None] = set()
     for entry in simultaneous:
-        if entry.kind == "invoke" and entry.process not in busy:
+        if entry.kind == "invoke" and entry.process not in delayed_processes:
             first.append(entry)
         else:
             later.append(entry)
-            busy.add(entry.process)
+            delayed_processes.add(entry.process)
     return first + later

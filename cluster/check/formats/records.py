@@ -32,13 +32,14 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READ_NAMES = ("read", "get")
-# The fields that mark a read as final: made at the end of a test, to check the outcome. Only some workloads use them,
-# so they are also counted as unknown fields.
+# A true value in one of these fields marks a read at the end of a test. They are counted as unknown fields, because the
+# register checker ignores them. The workload loader, which uses them, removes those counts.
 FINAL_FIELDS = ("final", "final?")
-# The label under which an unknown field is counted, such as "fields called val". The suffix is added for a field that
-# looks like a misnamed `time`. Do not reword these two strings: they appear in keys of the JSON report.
+# These form the label under which an unknown field is counted, such as "fields called val". A field that looks like a
+# misnamed `time` gets the suffix, to warn that the records are checked in file order. Do not reword the two strings:
+# they appear in keys of the JSON report.
 UNKNOWN_FIELD_PREFIX = "fields called "
-LINE_ORDER_SUFFIX = ", so that the lines' order counts"
+MISNAMED_TIME_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
 _KEY_LIKE_FIELDS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
 # Likely misnamings of `time`.
@@ -51,8 +52,8 @@ class RecordParser:
 
     Args:
         skipped: Receives the counts of skipped input, by reason.
-        reset_empties_store: Whether a `reset` by the nemesis empties the store, as in faultline's histories. In
-            Jepsen's, it only resets clocks.
+        reset_empties_store: Whether a `reset` by the nemesis empties the store, as in faultline's histories. Such a
+            record then becomes an entry. In Jepsen's histories, it only resets clocks.
     """
 
     def __init__(self, skipped: SkipReasons, reset_empties_store: bool) -> None:
@@ -94,7 +95,7 @@ class RecordParser:
         is_final = False
         if not record.keys() <= FIELDS:
             is_final = any(flag is True and name.strip(' :"').lower() in FINAL_FIELDS for name, flag in record.items())
-            record, unknown = self._fields_by_name(record, line)
+            record, unknown = self._split_known_fields(record, line)
         process = record.get("process")
         if process is None:
             self._skip_marker(record, line, unknown)
@@ -114,7 +115,7 @@ class RecordParser:
                 )
             ordered = record.get("time") is not None or record.get("index") is not None
             self._count_unknown_field(
-                field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else LINE_ORDER_SUFFIX
+                field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else MISNAMED_TIME_SUFFIX
             )
         spelling = extract_name(record.get("f"))
         kind = extract_name(record.get("type"))
@@ -128,7 +129,7 @@ class RecordParser:
         time_ns = record.get("time")
         entry = HistoryEntry(
             line=line,
-            kind=self._kinds.get(kind) or self._parse_kind(kind, line, unknown),
+            kind=self._kinds.get(kind) or self._parse_type_field(kind, line, unknown),
             process=name,
             f=self.operation_names.get(spelling) or self._parse_operation_name(spelling, line, unknown),
             value=intern(value) if type(value) is str else value,
@@ -144,10 +145,10 @@ class RecordParser:
         if not self.has_read_value and entry.kind == "ok" and entry.f in READ_NAMES:
             # An unknown field may be a misnamed result. That case gets its own error later, which names the field (see
             # `MissingValue`).
-            self._note_read(line, has_value="value" in record or bool(unknown))
+            self._track_read_result(line, has_value="value" in record or bool(unknown))
         return entry
 
-    def _note_read(self, line: int, *, has_value: bool) -> None:
+    def _track_read_result(self, line: int, *, has_value: bool) -> None:
         """Record whether a successful read has a result, so that `finish` can reject a history in which none has."""
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
@@ -158,7 +159,7 @@ class RecordParser:
             self.processes[process] = name
         return name
 
-    def _parse_kind(self, spelling: str, line: int, unknown_fields: list[str]) -> str:
+    def _parse_type_field(self, spelling: str, line: int, unknown_fields: list[str]) -> str:
         if not spelling.strip(" :"):
             raise Malformed(
                 line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown_fields)}"
@@ -173,7 +174,7 @@ class RecordParser:
         self.operation_names[spelling] = f
         return f
 
-    def _fields_by_name(self, record: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
+    def _split_known_fields(self, record: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
         """Return the known fields by canonical name, and the unknown names. Raise `Malformed` for a duplicate."""
         fields: dict[str, Any] = {}
         unknown: list[str] = []

@@ -8,7 +8,7 @@ A node overwrites entries when it truncates its log (`LogTruncated`). That is a 
 The last two cases compare the entry's term as well as its index. A node may hold a deposed leader's entry at an index
 where the cluster committed a different one, and overwriting that entry is correct.
 
-This monitor also runs the startup check in `committed_at_start`.
+At lab startup, this monitor also checks that the logs on disk still contain every committed entry (`CommittedAtStart`).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from cluster.telemetry.events import (
     ProcessChanged,
 )
 
-APPLIED_INDEXES_MAX = 16_384  # the most applied indexes, from `DigestReported` events, whose term is remembered
+APPLIED_ENTRIES_MAX = 16_384  # the monitor remembers the term of this many applied entries
 
 
 class CommitDurability(Monitor):
@@ -43,9 +43,9 @@ class CommitDurability(Monitor):
         self._states: dict[NodeId, NodeState] = {}
         self._states_before_restart: dict[NodeId, NodeState] = {}  # the last state of the previous process
         self._applied: dict[NodeId, DigestReported] = {}
-        self._terms: dict[int, int] = {}  # applied index -> its term
-        self._indexes: list[int] = []  # the keys of `_terms`, sorted
-        self._disks_at_start = CommittedAtStart()
+        self._applied_terms: dict[int, int] = {}  # applied index -> its term
+        self._applied_indexes: list[int] = []  # the keys of `_applied_terms`, sorted
+        self._startup_check = CommittedAtStart()
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
@@ -54,7 +54,7 @@ class CommitDurability(Monitor):
             LogTruncated: self._on_log_truncated,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
-            LabOpened: self._disks_at_start.on_lab_opened,
+            LabOpened: self._startup_check.on_lab_opened,
             ProcessChanged: self._on_process_changed,
         }
 
@@ -67,23 +67,23 @@ class CommitDurability(Monitor):
         if event.index > (self._applied[event.node].index if event.node in self._applied else -1):
             self._applied[event.node] = event
             forget_oldest(self._applied, NODES_KEPT_MAX)
-        if event.index not in self._terms:
-            insort(self._indexes, event.index)
-            self._terms[event.index] = event.term
-            if len(self._indexes) > APPLIED_INDEXES_MAX:
-                del self._terms[self._indexes.pop(0)]
+        if event.index not in self._applied_terms:
+            insort(self._applied_indexes, event.index)
+            self._applied_terms[event.index] = event.term
+            if len(self._applied_indexes) > APPLIED_ENTRIES_MAX:
+                del self._applied_terms[self._applied_indexes.pop(0)]
 
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
         self.checked += 1
         truncation = Observation(
             event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})"
         )
-        mark = self._applied.get(event.node)
+        applied = self._applied.get(event.node)
         state = self._states.get(event.node)
-        if mark is not None and mark.index >= event.from_index and mark.at_us <= event.at_us:
-            evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {mark.index}"
+        if applied is not None and applied.index >= event.from_index and applied.at_us <= event.at_us:
+            evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {applied.index}"
             return self._violated(
-                event.at_us, evidence, Observation(mark.node, mark.at_us, f"applied {mark.index}"), truncation
+                event.at_us, evidence, Observation(applied.node, applied.at_us, f"applied {applied.index}"), truncation
             )
         if state is None or state.at_us > event.at_us:
             return None
@@ -119,35 +119,34 @@ class CommitDurability(Monitor):
         self, event: LogTruncated, state: NodeState, truncation: Observation
     ) -> Violation | None:
         """Detect an overwritten entry that another node has applied."""
-        for index in self._indexes[bisect_left(self._indexes, event.from_index) :]:
+        for index in self._applied_indexes[bisect_left(self._applied_indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):
                 return None
-            if term_at(state.log, index) == self._terms[index]:
+            if term_at(state.log, index) == self._applied_terms[index]:
                 evidence = (
-                    f"{event.node} overwrites entry {index} of term {self._terms[index]}, "
+                    f"{event.node} overwrites entry {index} of term {self._applied_terms[index]}, "
                     "which other nodes have applied"
                 )
                 return self._violated(event.at_us, evidence, truncation)
         return None
 
     def _on_process_changed(self, event: ProcessChanged) -> Violation | None:
-        return self._report_missing_entries(event.at_us, self._disks_at_start.on_process_changed(event))
+        return self._report_missing_entries(event.at_us, self._startup_check.on_process_changed(event))
 
     def _report_missing_entries(self, at_us: Micros, missing: MissingEntries | None) -> Violation | None:
         return None if missing is None else self._violated(at_us, missing.evidence, *missing.observations)
 
     def _on_node_ready(self, event: NodeReady) -> Violation | None:
-        """Forget the node's applied index when the node restarts.
-
-        An applied entry is durable on a majority, but not necessarily on this node. After a restart, the node may
-        therefore hold an older entry at the same index, and it is correct to overwrite that entry.
-        """
+        """Start tracking a node's new process, and keep the last state of its previous one."""
         former = self._states.pop(event.node, None)
         if former is not None:
             self._states_before_restart[event.node] = former
             forget_oldest(self._states_before_restart, NODES_KEPT_MAX)
+        # An applied entry is durable on a majority, but not necessarily on this node. After a restart, the node may
+        # hold an older entry at that index, and overwriting it is correct. The index alone therefore proves nothing
+        # now; `_check_committed_before_restart` compares terms too.
         self._applied.pop(event.node, None)
-        return self._report_missing_entries(event.at_us, self._disks_at_start.on_node_ready(event))
+        return self._report_missing_entries(event.at_us, self._startup_check.on_node_ready(event))
 
     def _on_fault_began(self, event: FaultBegan) -> None:
         if event.kind == "wipe":

@@ -1,7 +1,8 @@
-"""Gossip convergence: the state that each node has when all faults are healed must reach every other node.
+"""Gossip convergence: once all faults are healed, each node's state must reach every other node.
 
-The check must know which faults are active. After healing, the network must lose no messages, and the workload must
-change no more keys. Only the simulator can guarantee this.
+The check has no deadline. It reports a node that still lacks some of that state, and has received none of it for too
+many gossip rounds. This is valid only if no messages are lost and no keys change after healing, so the check runs only
+in the simulator.
 """
 
 from __future__ import annotations
@@ -21,18 +22,18 @@ FALSE_ALARM_PROBABILITY = 1e-12
 
 
 def stalled_rounds_max(node_count: int) -> int:
-    """Return how many gossip rounds a correct node may go without receiving any of the state that it lacks.
-
-    Let N be `node_count`. In each round, the node contacts any given peer with a probability of at least 1/N, even if
-    it suspects that peer. Each contact delivers some of the peer's missing state, however small the MTU. The
-    probability of k rounds without a contact is at most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only
-    shorten the wait.
-    """
+    """Return how many gossip rounds a correct node may go without receiving any of the state that it lacks."""
+    # With N nodes, a node contacts any given peer in a round with a probability of at least 1/N, even if it suspects
+    # that peer. Each contact delivers some of the missing state, however small the MTU. The probability of k rounds
+    # without a contact is at most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only shorten the wait.
     return ceil(node_count * -log(FALSE_ALARM_PROBABILITY))
 
 
 class GossipConvergence(Monitor):
-    """Reports a node that stops catching up. Call `begin` after healing, then feed samples until `is_converged`.
+    """Reports a node that stops catching up.
+
+    Call `begin` after healing. Then feed `GossipSample` events, each a snapshot of one node's gossip state, until
+    `is_converged`.
 
     `checked` counts the (node, peer) pairs in which the node has caught up with the peer's state.
     """
@@ -41,65 +42,69 @@ class GossipConvergence(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._targets: dict[NodeId, GossipSample] = {}  # each node's sample at the time of healing
-        self._lagging: dict[NodeId, list[NodeId]] = {}  # observer -> the nodes whose state it lacks
-        self._last_progress: dict[NodeId, GossipSample] = {}
+        self._samples_at_healing: dict[NodeId, GossipSample] = {}
+        self._missing_peers: dict[NodeId, list[NodeId]] = {}  # for each node, the peers whose state it lacks
+        self._sample_at_last_progress: dict[NodeId, GossipSample] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {GossipSample: self._on_sample}
 
     @property
     def is_converged(self) -> bool:
-        return not self._lagging
+        return not self._missing_peers
 
     def begin(self, samples: Sequence[GossipSample]) -> None:
-        """Require each node's own state in `samples` to reach all the other nodes."""
-        self._targets = {sample.node: sample for sample in samples}
-        nodes = list(self._targets) if len(samples) > 1 else []
-        self._lagging = {observer: [node for node in nodes if node != observer] for observer in nodes}
+        """Start the check, given a sample of every node. The state in those samples must reach all other nodes."""
+        self._samples_at_healing = {sample.node: sample for sample in samples}
+        nodes = list(self._samples_at_healing) if len(samples) > 1 else []
+        self._missing_peers = {observer: [node for node in nodes if node != observer] for observer in nodes}
 
     def restart_measurement(self) -> None:
         """Reset the count of rounds without progress. Call this while a fault is active."""
-        self._last_progress.clear()
+        self._sample_at_last_progress.clear()
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:
-        lagged = self._lagging.pop(sample.node, None)
-        if lagged is None:
+        missing_before = self._missing_peers.pop(sample.node, None)
+        if missing_before is None:
             return None
-        lagging = [node for node in lagged if not _has_caught_up(sample.views[node], self._targets[node].views[node])]
-        self.checked += len(lagged) - len(lagging)
-        if not lagging:
+        missing = [
+            node
+            for node in missing_before
+            if not _has_caught_up(sample.views[node], self._samples_at_healing[node].views[node])
+        ]
+        self.checked += len(missing_before) - len(missing)
+        if not missing:
             return None
-        self._lagging[sample.node] = lagging
-        last = self._last_progress.get(sample.node)
+        self._missing_peers[sample.node] = missing
+        last = self._sample_at_last_progress.get(sample.node)
         if (
             last is None
             or last.epoch != sample.epoch
-            or len(lagging) < len(lagged)
+            or len(missing) < len(missing_before)
             or any(sample.views[node].key_progress > last.views[node].key_progress for node in sample.views)
         ):
-            self._last_progress[sample.node] = sample
+            self._sample_at_last_progress[sample.node] = sample
             return None
         rounds = sample.rounds - last.rounds
         return (
-            self._report_stalled_node(sample, lagging[0], rounds)
-            if rounds > stalled_rounds_max(len(self._targets))
+            self._report_stalled_node(sample, missing[0], rounds)
+            if rounds > stalled_rounds_max(len(self._samples_at_healing))
             else None
         )
 
-    def _report_stalled_node(self, sample: GossipSample, subject: NodeId, rounds: int) -> Violation:
-        target = self._targets[subject]
-        expected = target.views[subject]
-        actual = sample.views[subject]
+    def _report_stalled_node(self, sample: GossipSample, peer: NodeId, rounds: int) -> Violation:
+        target = self._samples_at_healing[peer]
+        expected = target.views[peer]
+        actual = sample.views[peer]
         key = min(set(expected.keys) ^ set(actual.keys), default="")
         difference = f" (key {key} differs)" if key else ""
         return self._violated(
             sample.at_us,
-            f"after all faults were healed, {sample.node} made no progress for {rounds} rounds: it has {subject} at "
-            f"{actual.describe()}, but {subject} had reached {expected.describe()}{difference}",
-            target.cite_view(subject),
-            sample.cite_view(subject),
-            detail=ViolationDetail((sample.node, subject), key, (*expected.detail_values, *actual.detail_values)),
+            f"after all faults were healed, {sample.node} made no progress for {rounds} rounds: it has {peer} at "
+            f"{actual.describe()}, but {peer} had reached {expected.describe()}{difference}",
+            target.cite_view(peer),
+            sample.cite_view(peer),
+            detail=ViolationDetail((sample.node, peer), key, (*expected.detail_values, *actual.detail_values)),
         )
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 from typing import Any, NamedTuple
 
-from cluster.check.formats.records import LINE_ORDER_SUFFIX, UNKNOWN_FIELD_PREFIX
+from cluster.check.formats.records import MISNAMED_TIME_SUFFIX, UNKNOWN_FIELD_PREFIX
 from cluster.check.history_checker import HistoryResult
 from cluster.check.models import State, observed_value
 from cluster.check.operations import Operations
@@ -106,8 +106,8 @@ def _skip_label(category: str) -> str:
     if not category.startswith(UNKNOWN_FIELD_PREFIX):
         return _SKIP_LABELS.get(category, category)
     field = category.removeprefix(UNKNOWN_FIELD_PREFIX)
-    if field.endswith(LINE_ORDER_SUFFIX):
-        return f"unknown field `{field.removesuffix(LINE_ORDER_SUFFIX)}`, so records are checked in file order"
+    if field.endswith(MISNAMED_TIME_SUFFIX):
+        return f"unknown field `{field.removesuffix(MISNAMED_TIME_SUFFIX)}`, so records are checked in file order"
     return f"unknown field `{field}`"
 
 

@@ -1,4 +1,8 @@
-"""Converts the entries of a history file to operations with JSON values, and detects their workload."""
+"""Loads a history of one of the *non-register* workloads in `WORKLOADS`, such as sets, counters and transactions.
+
+It converts the entries of a history file to operations with JSON values, and detects which workload they belong to.
+Register histories are loaded by `cluster.check.operations` instead.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +19,16 @@ from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.check.workloads.values import is_array
 
-_PEEKED_MAX = 20_000  # the most entries that `peek_is_workload` examines
-_READ = "read"  # the only operation name that registers share with other workloads
-_WORKLOAD_OPERATION_NAMES = {f for workload in WORKLOADS.values() for f in workload.functions}
+_PEEKED_MAX = 20_000  # the most entries that `peek_is_non_register` examines
+_READ = "read"  # the only operation that occurs in both register and non-register histories
+_NON_REGISTER_OPERATION_NAMES = {f for workload in WORKLOADS.values() for f in workload.functions}
+# Narrows the type of an entry's `kind` from `str` to `Outcome`.
 _OUTCOMES: Final[dict[str, Outcome]] = {"ok": "ok", "fail": "fail", "info": "info"}
 _SCALARS = frozenset((int, str, float, bool, type(None)))
 
 
 def peek_is_workload(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[HistoryEntry]]:
-    """Detect whether a history belongs to one of `WORKLOADS` (sets, counters, etc.) rather than to registers.
+    """Detect from its first entries whether a history belongs to a non-register workload.
 
     The first operation other than a read decides. Return the result and an iterator over all entries, including the
     consumed ones. Use that iterator in place of `entries`.
@@ -32,12 +37,12 @@ def peek_is_workload(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[Hi
     for entry in islice(entries, _PEEKED_MAX):
         peeked.append(entry)
         if entry.f != _READ:
-            return entry.f in _WORKLOAD_OPERATION_NAMES, chain(peeked, entries)
+            return entry.f in _NON_REGISTER_OPERATION_NAMES, chain(peeked, entries)
     return False, chain(peeked, entries)
 
 
 def load_operations(entries: Iterable[HistoryEntry], skipped: SkipReasons) -> list[Operation]:
-    """Sort and pair the entries. Raise `Malformed` if they do not form a history of one workload."""
+    """Pair each invocation with its completion, in history order. Raise `Malformed` for an invalid history."""
     remaining = sort_entries(list(entries))
     remaining.reverse()  # popping frees each entry once it is converted
     history = History()
@@ -102,9 +107,9 @@ def _convert_map_key(text: str) -> str:
 
 
 def detect_workload(operations: Sequence[Operation]) -> str:
-    """Return the workload of a history for which `peek_is_workload` is true."""
+    """Return the name of the workload of a non-register history."""
     f = next(
-        operation.f for operation in operations if operation.f != _READ and operation.f in _WORKLOAD_OPERATION_NAMES
+        operation.f for operation in operations if operation.f != _READ and operation.f in _NON_REGISTER_OPERATION_NAMES
     )
     if f == "txn":
         return "txn-list-append" if _is_list_append(operations) else "txn-rw-register"

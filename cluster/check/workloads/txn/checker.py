@@ -33,13 +33,13 @@ from cluster.check.workloads.txn.cycles import find_cycles
 from cluster.check.workloads.txn.graph import Graph
 from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
 from cluster.check.workloads.txn.rw_register import add_realtime_overwrites, analyze_register, observed_values
-from cluster.check.workloads.txn.schedule import find_schedule
+from cluster.check.workloads.txn.schedule import search_finds_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# A `Model` states only which cycle types it prohibits. It prohibits a key of this table if it prohibits the cycle type
-# that the key maps to. Every model prohibits the anomalies that are not listed.
-_EQUIVALENT_CYCLE = {
+# A `Model` lists only the cycle types that it prohibits. This table covers the other anomalies: for example, a model
+# that prohibits G1c also prohibits G1a. Every model prohibits the anomalies that are not in the table.
+_PROHIBITED_ALONG_WITH = {
     "G1a": "G1c",
     "G1b": "G1c",
     "lost-update": "G-single",
@@ -58,8 +58,9 @@ def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str
     return _Checker(operations, resolve_models(consistency), is_list_append=False).check()
 
 
-def _equivalent_cycle(anomaly: Anomaly) -> str:
-    return _EQUIVALENT_CYCLE.get(anomaly.name, CYCLES[0])
+def _governing_cycle_type(anomaly: Anomaly) -> str:
+    """Return the cycle type that a model must prohibit in order to prohibit `anomaly`."""
+    return _PROHIBITED_ALONG_WITH.get(anomaly.name, CYCLES[0])
 
 
 class _Checker:
@@ -70,7 +71,7 @@ class _Checker:
         self._transactions, self._keys = parse_transactions(operations, "append" if is_list_append else "w")
         self._graph = Graph(self._transactions)
         self._orders_added = {""}
-        self._unordered: dict[Hashable, UnorderedWrites] = {}
+        self._unordered_writes: dict[Hashable, UnorderedWrites] = {}
 
     def check(self) -> Result:
         found = self._analyze_keys() + find_cycles(self._graph, "")
@@ -81,7 +82,7 @@ class _Checker:
             if models and not any(anomaly.cycle for anomaly in prohibited):
                 self._add_order_edges(order)
                 prohibited += _select_prohibited(find_cycles(self._graph, order), models)
-        prohibited.sort(key=lambda anomaly: CYCLES.index(_equivalent_cycle(anomaly)))
+        prohibited.sort(key=lambda anomaly: CYCLES.index(_governing_cycle_type(anomaly)))
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
             "keys": len(self._keys),
@@ -106,7 +107,7 @@ class _Checker:
         for history in keys:
             writes = analyze(history, self._graph, log)
             if len(writes.writers) > 1:
-                self._unordered[history.key] = writes
+                self._unordered_writes[history.key] = writes
         return log.anomalies()
 
     def _add_order_edges(self, order: str) -> None:
@@ -118,7 +119,7 @@ class _Checker:
             self._graph.add_process_order()
             return
         self._graph.add_realtime_order()
-        for key, writes in self._unordered.items():
+        for key, writes in self._unordered_writes.items():
             add_realtime_overwrites(key, writes, self._graph)
 
     def _find_inconclusive_reason(self) -> Reason | None:
@@ -132,22 +133,26 @@ class _Checker:
         return None if all(map(self._can_order_writes, self._models)) else Reason.UNORDERED_WRITES
 
     def _can_order_writes(self, model: Model) -> bool:
-        """Return whether the writes that no read has ordered can be put in an order that satisfies `model`.
+        """Return whether an order that satisfies `model` is found for the writes whose order the reads do not reveal.
 
-        False means only that no such order was found.
+        False does not prove that there is none.
         """
         is_snapshot = not model.prohibits("G2")
         # In these cases any topological order of the graph will do, because no read depends on the choice.
-        if not self._unordered or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):
+        if not self._unordered_writes or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):
             return True
         # A schedule for a stricter model is also one for this model, and real time narrows the search the most.
         self._add_order_edges("realtime")
         attempts = dict.fromkeys([("realtime", False), ("realtime", is_snapshot), (model.order, is_snapshot)])
         return any(
-            find_schedule(self._graph, self._unordered.values(), order, is_snapshot_isolation=has_snapshots)
+            search_finds_schedule(
+                self._graph, self._unordered_writes.values(), order, is_snapshot_isolation=has_snapshots
+            )
             for order, has_snapshots in attempts
         )
 
 
 def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
-    return [anomaly for anomaly in anomalies if any(model.prohibits(_equivalent_cycle(anomaly)) for model in models)]
+    return [
+        anomaly for anomaly in anomalies if any(model.prohibits(_governing_cycle_type(anomaly)) for model in models)
+    ]

@@ -1,22 +1,12 @@
 """Finds cycles in the dependency graph of transactions, and reports a short example of each class of cycle.
 
-For example, if two transactions each read the other's write, neither can have run first. The edges of the graph are
-write-write (ww), write-read (wr) and read-write (rw) dependencies. An rw edge is also called an *anti-dependency*.
-These edges determine the class of a cycle (Adya 1999). From most to least severe, the classes are:
-- G0: only ww edges.
-- G1c: ww and wr edges.
-- G-single: exactly one rw edge.
-- G-nonadjacent: several rw edges, no two of them consecutive.
-- G2: two consecutive rw edges.
+For example, if two transactions each read the other's write, neither can have run first.
 
-The graph can also have `PROCESS` and `REALTIME` edges, which order transactions in time and may occur in any class. A
-*node* of the graph is a transaction, or a helper that only saves edges (a junction; see the `graph` module).
+Each class has an automaton that restricts the sequence of edges (see `cycle_classes`). The search explores the
+*product* of the graph and an automaton, which consists of (graph node, automaton state) *pairs*. A graph node is a
+transaction or a *junction*, an auxiliary node that reduces the number of edges (see `graph`).
 
-To find cycles of one class, the search uses a *pattern*: an automaton with one or two states that accepts only the edge
-sequences of that class or a more severe one. It searches the *product* of the graph and the pattern, which has one
-*vertex* for each pair of a graph node and an automaton state.
-
-The search for a short example has a *work limit*. Reaching it never hides a cycle: it can only make the example longer,
+The search for a short example has a work limit. Reaching it never hides a cycle: it can only make the example longer,
 or cause a G-single cycle to be reported as G-nonadjacent.
 """
 
@@ -28,50 +18,44 @@ from itertools import pairwise
 
 from cluster.check.workloads.result import Anomaly, Dependency
 from cluster.check.workloads.txn.components import Successors, find_cyclic_components
+from cluster.check.workloads.txn.cycle_classes import (
+    ANY_CYCLE,
+    G0,
+    G1C,
+    G_NONADJACENT,
+    G_SINGLE,
+    Automaton,
+    CycleEdge,
+    classify_cycle,
+    count_anti_dependencies,
+)
 from cluster.check.workloads.txn.graph import (
-    ANTI_DEPENDENCIES,
     KIND_NAMES,
     KINDS_BY_ORDER,
     PROCESS,
-    REALTIME,
-    WR,
-    WW,
-    Edge,
     Graph,
 )
 from cluster.check.workloads.values import value_of
 
-# The work limit, in vertices and edges visited. Each strongly connected component gets `_VISITS_PER_VERTEX` times its
+# The work limit, in pairs and edges visited. Each strongly connected component gets `_VISITS_PER_NODE` times its
 # size, and all components share `_VISITS_RESERVE`.
-_VISITS_PER_VERTEX = 8
+_VISITS_PER_NODE = 8
 _VISITS_RESERVE = 1_000_000
 
-Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
-# The edge kinds that a G0 cycle and a G1c cycle may contain. Each of them leads to state 0.
-_G0_TRANSITIONS = dict.fromkeys((WW, PROCESS, REALTIME), 0)
-_G1C_TRANSITIONS = {**_G0_TRANSITIONS, WR: 0}
-_G0: Pattern = (_G0_TRANSITIONS,)
-_G1C: Pattern = (_G1C_TRANSITIONS,)
-# The automaton is in state 1 once the path has an rw edge, and then accepts no second one.
-_G_SINGLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), dict.fromkeys(_G1C_TRANSITIONS, 1))
-# The automaton is in state 1 directly after an rw edge, and then accepts only the other kinds.
-_G_NONADJACENT: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _G1C_TRANSITIONS)
-_ANY_CYCLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
-
-CycleEdge = tuple[int, Edge, int]  # (source transaction, edge that leaves it, next transaction on the cycle)
+Pair = int  # a graph node and an automaton state, encoded as `2 * node + state`
 
 
-def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
+def find_cycles(graph: Graph, time_order: str) -> list[Anomaly]:
     """Return one anomaly for each class of cycle found.
 
-    An anomaly's `count` is the number of strongly connected components whose most severe cycle has that class. `order`
-    adds the edges that order transactions in time: "process" (per client), "realtime" or "" (none).
+    An anomaly's `count` is the number of strongly connected components whose most severe cycle has that class.
+    `time_order` selects the additional edges: "process" (per client), "realtime" or "" (none).
     """
-    search = _CycleSearch(graph, KINDS_BY_ORDER[order])
+    search = _CycleSearch(graph, KINDS_BY_ORDER[time_order])
     cycles: dict[str, list[list[CycleEdge]]] = {}
     for nodes in search.find_components():
         cycle = search.find_most_severe(nodes)
-        cycles.setdefault(_classify(cycle), []).append(cycle)
+        cycles.setdefault(classify_cycle(cycle), []).append(cycle)
     return [_build_anomaly(graph, name, min(found, key=len), len(found)) for name, found in cycles.items()]
 
 
@@ -94,28 +78,28 @@ class _CycleSearch:
 
     def find_most_severe(self, nodes: list[int]) -> list[CycleEdge]:
         """Return a short cycle of the most severe class in a strongly connected component."""
-        self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
-        # Each pattern includes the more severe ones, so each search can be confined to the cycles of the previous one.
+        self._visits_left = max(self._visits_left, 0) + _VISITS_PER_NODE * len(nodes)
+        # Each automaton also accepts the more severe classes, so each search is confined to the previous one's cycles.
         # This loop is exact and takes linear time; only `_find_shortest_cycle` has a work limit.
-        pattern = _ANY_CYCLE
-        product = self._build_product(nodes, _ANY_CYCLE)
-        for stricter in (_G_NONADJACENT, _G1C, _G0):
+        automaton = ANY_CYCLE
+        product = self._build_product(nodes, ANY_CYCLE)
+        for stricter in (G_NONADJACENT, G1C, G0):
             cyclic = _keep_cycles(self._build_product(_nodes_of(product), stricter))
             if not cyclic:
                 break
-            pattern = stricter
+            automaton = stricter
             product = cyclic
-        cycle = self._find_shortest_cycle(product, pattern)
-        if pattern is _G_NONADJACENT and _count_anti_dependencies(cycle) > 1:
-            self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
-            return self._find_shortest_cycle(self._build_product(_nodes_of(product), _G_SINGLE), _G_SINGLE) or cycle
+        cycle = self._find_shortest_cycle(product, automaton)
+        if automaton is G_NONADJACENT and count_anti_dependencies(cycle) > 1:
+            self._visits_left = max(self._visits_left, 0) + _VISITS_PER_NODE * len(nodes)
+            return self._find_shortest_cycle(self._build_product(_nodes_of(product), G_SINGLE), G_SINGLE) or cycle
         return cycle
 
-    def _build_product(self, nodes: list[int], pattern: Pattern) -> Successors:
-        """Build the product of the graph's `nodes` and `pattern`. A vertex has the number `2 * node + state`."""
+    def _build_product(self, nodes: list[int], automaton: Automaton) -> Successors:
+        """Build the product of the graph's `nodes` and `automaton`."""
         members = set(nodes)
         product: Successors = {}
-        for state, transitions in enumerate(pattern):
+        for state, transitions in enumerate(automaton):
             allowed = {kind: after for kind, after in transitions.items() if kind in self._kinds}
             unchanged = dict.fromkeys(self._kinds, state)  # the edge into a junction has already changed the state
             for node in nodes:
@@ -127,10 +111,10 @@ class _CycleSearch:
                 ]
         return product
 
-    def _find_shortest_cycle(self, product: Successors, pattern: Pattern) -> list[CycleEdge]:
-        """Return the shortest cycle matching `pattern` that is found within the work limit, or [] if none is found."""
-        # Search from each transaction in turn. The result can be empty only for the pattern `_G_SINGLE`.
-        starts = deque(vertex for vertex in product if vertex % 2 == 0 and vertex // 2 < self._first_junction)
+    def _find_shortest_cycle(self, product: Successors, automaton: Automaton) -> list[CycleEdge]:
+        """Return the shortest cycle that `automaton` accepts and that is found within the work limit, or []."""
+        # Search from each transaction in turn. The result can be empty only for `G_SINGLE`.
+        starts = deque(pair for pair in product if pair % 2 == 0 and pair // 2 < self._first_junction)
         tried: set[int] = set()
         best: list[CycleEdge] = []
         while starts and len(best) != 2 and (self._visits_left > 0 or not tried):
@@ -138,44 +122,44 @@ class _CycleSearch:
             if start in tried or start not in product:
                 continue
             tried.add(start)
-            goal = start + 1 if pattern is _G_SINGLE else start
+            goal = start + 1 if automaton is G_SINGLE else start
             path = self._find_path(product, start, goal, len(best) - 1 if best else len(product))
             if path:
-                best = _remove_detour(self._to_cycle_edges(path, pattern))
+                best = _remove_detour(self._to_cycle_edges(path, automaton))
                 # A shorter cycle is most likely to share a transaction with this one.
                 starts.extendleft(2 * source for source, _, _ in best)
         return best
 
-    def _find_path(self, product: Successors, start: int, goal: int, length_max: int) -> list[int]:
-        """Return the vertices of a path with the fewest dependencies, at most `length_max`, or an empty list."""
-        first_junction_vertex = 2 * self._first_junction
+    def _find_path(self, product: Successors, start: Pair, goal: Pair, length_max: int) -> list[Pair]:
+        """Return the pairs on a path with the fewest dependencies, at most `length_max`, or an empty list."""
+        first_junction_pair = 2 * self._first_junction
         parents = {start: start}
         frontier = [start]
         for _ in range(length_max):
             following: list[int] = []
-            for vertex in frontier:  # grows while it is read, because a junction adds nothing to the length
-                self._visits_left -= 1 + len(product[vertex])
-                for target in product[vertex]:
+            for pair in frontier:  # grows while it is read, because a junction adds nothing to the length
+                self._visits_left -= 1 + len(product[pair])
+                for target in product[pair]:
                     if target == goal:
-                        return [*_trace_back(parents, vertex), goal]
+                        return [*_trace_back(parents, pair), goal]
                     if target not in parents:
-                        parents[target] = vertex
-                        (following if target < first_junction_vertex else frontier).append(target)
+                        parents[target] = pair
+                        (following if target < first_junction_pair else frontier).append(target)
             if not following:
                 break
             frontier = following
         return []
 
-    def _to_cycle_edges(self, path: list[int], pattern: Pattern) -> list[CycleEdge]:
-        """Convert a path of vertices to dependencies between transactions."""
+    def _to_cycle_edges(self, path: list[Pair], automaton: Automaton) -> list[CycleEdge]:
+        """Convert a path in the product to dependencies between transactions."""
         departures = []
-        for vertex, following in pairwise(path):
-            node, state = divmod(vertex, 2)
+        for pair, following in pairwise(path):
+            node, state = divmod(pair, 2)
             if node < self._first_junction:
                 matching = (
                     (target, kind, label)
                     for target, kind, label in self._edges[node]
-                    if target == following // 2 and kind in self._kinds and pattern[state].get(kind) == following % 2
+                    if target == following // 2 and kind in self._kinds and automaton[state].get(kind) == following % 2
                 )
                 departures.append((node, min(matching, key=lambda edge: edge[1])))
         targets = [node for node, _ in departures[1:] + departures[:1]]
@@ -183,8 +167,8 @@ class _CycleSearch:
 
 
 def _nodes_of(product: Successors) -> list[int]:
-    """Return the graph nodes that have a vertex in `product`."""
-    return sorted({vertex // 2 for vertex in product})
+    """Return the graph nodes that occur in `product`."""
+    return sorted({pair // 2 for pair in product})
 
 
 def _keep_cycles(product: Successors) -> Successors:
@@ -192,13 +176,13 @@ def _keep_cycles(product: Successors) -> Successors:
     cyclic: Successors = {}
     for component in find_cyclic_components(product):
         members = set(component)
-        for vertex in component:
-            cyclic[vertex] = [target for target in product[vertex] if target in members]
+        for pair in component:
+            cyclic[pair] = [target for target in product[pair] if target in members]
     return cyclic
 
 
-def _trace_back(parents: dict[int, int], end: int) -> list[int]:
-    """Return the path from the start of a search to `end`, given the predecessor of each vertex."""
+def _trace_back(parents: dict[Pair, Pair], end: Pair) -> list[Pair]:
+    """Return the path from the start of a search to `end`, given the predecessor of each pair."""
     path = [end]
     while parents[path[-1]] != path[-1]:
         path.append(parents[path[-1]])
@@ -208,33 +192,13 @@ def _trace_back(parents: dict[int, int], end: int) -> list[int]:
 def _remove_detour(walk: list[CycleEdge]) -> list[CycleEdge]:
     """Reduce a cycle that visits a transaction twice to the loop between the two visits."""
     # A walk in the product can visit a transaction once in each automaton state. In a shortest walk, the first visit
-    # arrives by an rw edge and the second by another kind of edge, so the loop between them matches the pattern too.
+    # arrives by an rw edge and the second by another kind of edge, so the automaton accepts the loop between them too.
     arrivals: dict[int, int] = {}
     for index, (_, _, target) in enumerate(walk):
         if target in arrivals:
             return walk[arrivals[target] + 1 : index + 1]
         arrivals[target] = index
     return walk
-
-
-def _count_anti_dependencies(cycle: list[CycleEdge]) -> int:
-    return sum(edge[1] in ANTI_DEPENDENCIES for _, edge, _ in cycle)
-
-
-def _classify(cycle: list[CycleEdge]) -> str:
-    kinds = [edge[1] for _, edge, _ in cycle]
-    anti_dependencies = _count_anti_dependencies(cycle)
-    if not anti_dependencies:
-        name = "G1c" if WR in kinds else "G0"
-    elif anti_dependencies == 1:
-        name = "G-single"
-    elif any(one in ANTI_DEPENDENCIES and other in ANTI_DEPENDENCIES for one, other in pairwise([*kinds, kinds[0]])):
-        name = "G2"
-    else:
-        name = "G-nonadjacent"
-    if PROCESS in kinds:
-        return f"{name}-process"
-    return name if all(kind in KINDS_BY_ORDER[""] for kind in kinds) else f"{name}-realtime"
 
 
 def _build_anomaly(graph: Graph, name: str, cycle: list[CycleEdge], count: int) -> Anomaly:

@@ -16,6 +16,7 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Iterable
 from hashlib import blake2b
+from typing import NamedTuple
 
 from cluster.check.workloads.history import NEVER
 from cluster.check.workloads.txn.components import find_cyclic_components
@@ -27,38 +28,45 @@ _WORK_PER_EVENT = 20
 _WORK_RESERVE = 1_000_000
 
 
-def find_schedule(
-    graph: Graph, unordered: Iterable[UnorderedWrites], order: str, *, is_snapshot_isolation: bool
+def search_finds_schedule(
+    graph: Graph, unordered_writes: Iterable[UnorderedWrites], time_order: str, *, is_snapshot_isolation: bool
 ) -> bool:
     """Return whether a schedule was found. False does not prove that there is none.
 
     Args:
-        unordered: For each key, the writes whose order is not fully known. The search has to choose their order.
-        order: Additional constraints on the order of transactions: "process" (per client), "realtime" or "" (none).
+        unordered_writes: For each key, the writes whose order is not fully known. The search has to choose it.
+        time_order: The order in time that transactions must respect: "process" (per client), "realtime" or "" (none).
     """
-    events = _Events(graph, order, is_snapshot_isolation)
+    events = _Events(graph, time_order, is_snapshot_isolation)
     if any(find_cyclic_components(dict(enumerate(events.successors)))):
         return False
-    for writes in unordered:
+    for writes in unordered_writes:
         events.add_key(writes)
     return _Search(events).run()
+
+
+class _SlotWrite(NamedTuple):
+    """A write to a slot, and the number of events that read it."""
+
+    slot: int
+    reader_count: int
 
 
 class _Events:
     """The events of a history and their constraints.
 
-    Events read and write numbered variables, called *slots*. Each key has a slot for its value. It also has a lock
-    slot, which keeps two writers of the key from overlapping under snapshot isolation.
+    Events read and write numbered variables, called *slots*. Each key has a slot for its value, and one that acts as a
+    lock under snapshot isolation: a writer's start writes it and the writer's commit reads it, so no other writer of
+    the key can start in between.
 
     Attributes:
         reads: The slots that each event reads.
-        writes: For each event, the slots that it writes, each with the number of events that read that write.
+        writes: The slots that each event writes.
         initial_readers: For each slot, the number of events that read its initial value.
-        deadlines: For each event, an estimate of when it happened, as an index in the history. The search tries earlier
-            events first.
+        estimated_positions: Roughly where in the history each event happened. The search tries earlier events first.
     """
 
-    def __init__(self, graph: Graph, order: str, is_snapshot_isolation: bool) -> None:
+    def __init__(self, graph: Graph, time_order: str, is_snapshot_isolation: bool) -> None:
         transactions = len(graph.transactions)
         nodes = len(graph.edges)
         # A node's number is its start event. A junction has no other event.
@@ -67,10 +75,10 @@ class _Events:
             [] for _ in range(self._commit_offset + transactions if is_snapshot_isolation else nodes)
         ]
         self.reads: dict[int, dict[int, None]] = {}
-        self.writes: dict[int, list[tuple[int, int]]] = {}
+        self.writes: dict[int, list[_SlotWrite]] = {}
         self.initial_readers: list[int] = []
-        self.deadlines = [0] * len(self.successors)
-        kinds = KINDS_BY_ORDER[order]
+        self.estimated_positions = [0] * len(self.successors)
+        kinds = KINDS_BY_ORDER[time_order]
         for node, edges in enumerate(graph.edges):
             commit = node + self._commit_offset if node < transactions else node
             if commit != node:
@@ -81,11 +89,12 @@ class _Events:
                 elif kind in kinds:
                     self.successors[commit].append(target)
         for transaction in graph.transactions:
-            self._set_deadline(transaction.node, transaction.operation.completed_at)
+            self._set_estimated_position(transaction.node, transaction.operation.completed_at)
 
-    def _set_deadline(self, node: int, position: int) -> None:
-        """Set the deadline of both events of the transaction `node` to the history index `position`."""
-        self.deadlines[node] = self.deadlines[node + self._commit_offset] = position
+    def _set_estimated_position(self, transaction_node: int, position: int) -> None:
+        """Set the estimate for both the start and the commit of a transaction."""
+        self.estimated_positions[transaction_node] = position
+        self.estimated_positions[transaction_node + self._commit_offset] = position
 
     def add_key(self, unordered: UnorderedWrites) -> None:
         """Create the slots of one key, and record which events read and write them."""
@@ -100,14 +109,12 @@ class _Events:
         for writer in unordered.writers:
             readers = unordered.readers.get(writer, [])
             commit = writer.node + self._commit_offset
-            self.writes.setdefault(commit, []).append((slot, len(readers)))
-            if commit != writer.node:
-                # Under snapshot isolation, a transaction locks the keys that it writes. Its start writes the lock slot
-                # and its commit reads it, so no other start can write that slot in between.
-                self.writes.setdefault(writer.node, []).append((lock, 1))
+            self.writes.setdefault(commit, []).append(_SlotWrite(slot, len(readers)))
+            if commit != writer.node:  # snapshot isolation
+                self.writes.setdefault(writer.node, []).append(_SlotWrite(lock, 1))
                 self.reads.setdefault(commit, {})[lock] = None
-            if readers and self.deadlines[writer.node] == NEVER:
-                self._set_deadline(writer.node, min(reader.operation.completed_at for reader in readers))
+            if readers and self.estimated_positions[writer.node] == NEVER:
+                self._set_estimated_position(writer.node, min(reader.operation.completed_at for reader in readers))
 
 
 class _Search:
@@ -116,57 +123,61 @@ class _Search:
     def __init__(self, events: _Events) -> None:
         self._events = events
         count = len(events.successors)
-        self._waiting = [0] * count  # predecessors that have not run
+        self._predecessors_left = [0] * count  # predecessors that have not run
         for targets in events.successors:
             for target in targets:
-                self._waiting[target] += 1
-        # Sorted so that the next event to try is last, where removal is cheap.
-        self._ready = sorted(self._priority(event) for event in range(count) if not self._waiting[event])
-        self._unread = list(events.initial_readers)  # remaining readers of each slot's current version
+                self._predecessors_left[target] += 1
+        # The events whose predecessors have all run. The next one to try is last, where removal is cheap.
+        self._ready = sorted(self._priority(event) for event in range(count) if not self._predecessors_left[event])
+        self._readers_left = list(events.initial_readers)  # remaining readers of each slot's current version
         self._executed: list[int] = []
         self._fingerprint = 0  # of the executed set; a collision can only hide a schedule
-        self._failed: set[int] = set()
+        self._dead_ends: set[int] = set()
         self._work_left = _WORK_RESERVE + _WORK_PER_EVENT * count
 
     def run(self) -> bool:
-        resume_at: int | None = None  # after backtracking, the index in `_ready` of the event that was undone
+        undone_index: int | None = None  # after backtracking, the undone event's index in `_ready`
         while self._ready and self._work_left > 0:
-            index = self._choose_next_event(resume_at)
+            index = self._choose_next_event(undone_index)
             if index is not None:
                 self._execute(index)
-                resume_at = None
+                undone_index = None
             elif self._executed:
-                self._failed.add(self._fingerprint)
-                resume_at = self._undo()
+                self._dead_ends.add(self._fingerprint)
+                undone_index = self._undo()
             else:
                 return False
         return not self._ready
 
     def _priority(self, event: int) -> tuple[bool, int, int]:
-        return self._is_harmless(event), -self._events.deadlines[event], event
+        return self._is_safe_to_run_first(event), -self._events.estimated_positions[event], event
 
-    def _is_harmless(self, event: int) -> bool:
-        """Return whether running the event as soon as possible cannot block another event that could have run."""
+    def _is_safe_to_run_first(self, event: int) -> bool:
+        """Return whether the event can run as soon as possible, without ruling out a schedule.
+
+        That holds if each of its writes has no readers, or replaces a value that the event itself reads.
+        """
         reads = self._events.reads.get(event, ())
         return all(not readers or slot in reads for slot, readers in self._events.writes.get(event, ()))
 
-    def _choose_next_event(self, resume_at: int | None) -> int | None:
-        """Return the index of the next event to try, or None at a dead end.
+    def _choose_next_event(self, undone_index: int | None) -> int | None:
+        """Return the index in `_ready` of the next event to try, or None at a dead end.
 
-        Indexes refer to `_ready`, the list of events whose predecessors have all run. After backtracking, `resume_at`
-        is the index of the event that was undone. Otherwise it is None.
+        After backtracking, only the untried alternatives to the event at `undone_index` are considered.
         """
-        if resume_at is None:
-            if self._fingerprint in self._failed:
+        if undone_index is None:
+            if self._fingerprint in self._dead_ends:
                 return None
-            resume_at = len(self._ready)
-        elif self._ready[resume_at][0]:
-            return None  # a harmless event failed, so every alternative would fail too
-        for index in range(resume_at - 1, -1, -1):
+            tried_from = len(self._ready)
+        elif self._ready[undone_index][0]:
+            return None  # an event that was safe to run first failed, so every alternative would fail too
+        else:
+            tried_from = undone_index
+        for index in range(tried_from - 1, -1, -1):
             self._work_left -= 1
             event = self._ready[index][2]
             reads = self._events.reads.get(event, ())
-            if all(self._unread[slot] == (slot in reads) for slot, _ in self._events.writes.get(event, ())):
+            if all(self._readers_left[slot] == (slot in reads) for slot, _ in self._events.writes.get(event, ())):
                 return index
         return None
 
@@ -175,8 +186,8 @@ class _Search:
         self._executed.append(event)
         self._update_reader_counts(event, 1)
         for target in self._events.successors[event]:
-            self._waiting[target] -= 1
-            if not self._waiting[target]:
+            self._predecessors_left[target] -= 1
+            if not self._predecessors_left[target]:
                 insort(self._ready, self._priority(target))
 
     def _undo(self) -> int:
@@ -185,9 +196,9 @@ class _Search:
         self._update_reader_counts(event, -1)
         self._work_left -= len(self._events.successors[event])
         for target in self._events.successors[event]:
-            if not self._waiting[target]:
+            if not self._predecessors_left[target]:
                 del self._ready[bisect_left(self._ready, self._priority(target))]
-            self._waiting[target] += 1
+            self._predecessors_left[target] += 1
         rank = self._priority(event)
         index = bisect_left(self._ready, rank)
         self._ready.insert(index, rank)
@@ -200,6 +211,6 @@ class _Search:
         """
         self._fingerprint ^= int.from_bytes(blake2b(event.to_bytes(8), digest_size=8).digest())
         for slot in self._events.reads.get(event, ()):
-            self._unread[slot] -= sign
+            self._readers_left[slot] -= sign
         for slot, readers in self._events.writes.get(event, ()):
-            self._unread[slot] += sign * readers
+            self._readers_left[slot] += sign * readers

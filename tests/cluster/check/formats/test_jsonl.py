@@ -7,7 +7,7 @@ from collections.abc import Generator
 
 import pytest
 
-from cluster.check.formats import jsonl
+from cluster.check.formats import json_decoder, jsonl
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.formats.records import RecordParser
 from tui.tools.bench.histories import REGISTER_OPERATIONS, HistorySpec, generate_history
@@ -49,7 +49,7 @@ def changed(line: str, rng: random.Random) -> str:
 
 def read(text: str) -> str:
     try:
-        return repr(list(jsonl.entries(text)))
+        return repr(list(jsonl.parse_entries(text)))
     except Malformed as refused:
         return str(refused)
 
@@ -70,7 +70,7 @@ def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> No
     texts = [changed(rng.choice(lines), rng) + rng.choice(ENDS) for _ in range(3_000)]
     texts += ["\n".join((*lines[:4], changed(lines[4], rng), *lines[5:7])) for _ in range(1_000)]
     quick = [read(text) for text in texts]
-    monkeypatch.setattr(jsonl, "_decode_single_line", lambda _line: None)
+    monkeypatch.setattr(json_decoder, "_decode_single_line", lambda _line: None)
     monkeypatch.setattr(jsonl, "parse_uniform_prefix", nothing_alike)
     assert [(text, told) for text, told in zip(texts, quick, strict=True) if read(text) != told] == []
     assert sum("Entry" in told for told in quick) > 1_000
