@@ -54,7 +54,7 @@ class GroupSpec(msgspec.Struct, frozen=True):
         scale: The factor by which the backend multiplies the timers in `options`.
         options: The backend's options from the incident spec, with the incident's settings substituted.
         registry: Only for the kind "ringstore": the URLs of a key-value store in which a starting node finds a peer.
-        clock: The path of the file that holds the run's clock, or "" if the run cannot be frozen.
+        clock_path: The file that holds the run's clock, or "" if the run cannot be frozen.
     """
 
     names: tuple[str, ...]

@@ -1,7 +1,7 @@
 """The control messages between a lab's supervisor process and its router process.
 
 The *supervisor* controls the lab, and the *router* carries the traffic of the user's programs. For example, the
-supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same `request` number.
+supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same `request_id`.
 
 The user's programs are of one of two kinds. Either they exchange JSON messages on stdin and stdout, or they are
 *servers* such as etcd, which use sockets. A server can have an *adapter*: a separate program that translates the test
@@ -27,7 +27,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of the router.
 
     Attributes:
-        own: The user's program and the options of the `faultline own` command.
+        options: The user's program and the options of the `faultline own` command.
         clients: The number of concurrent test clients.
         control_path: The socket on which the supervisor accepts the router's connection.
         pipes_path: The socket over which each new node process passes its pipes to the router.
@@ -95,10 +95,12 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request to replace the faults between servers.
+    """A request to replace the active network faults. It takes the place of `SetPlan` when the programs are servers.
 
-    `plan` merges all faults on a link into one. `partitions` lists the links of each partition separately, so that
-    blocked traffic can be attributed to every partition that covers a link.
+    Attributes:
+        plan: The combined fault on each link.
+        partitions: The links of each partition separately, so that blocked traffic can be attributed to every
+            partition that covers a link.
     """
 
     plan: FaultPlan
@@ -127,9 +129,9 @@ class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request that gets its response once the test clients can start.
+    """A request that gets its response once the test clients are ready and there is a leader.
 
-    The router waits for the clients to be ready, and for a limited time also for a leader.
+    The wait for a leader has a timeout.
     """
 
     request: int
@@ -164,6 +166,8 @@ class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class Severity(StrEnum):
+    """The kind of a `Problem`, which determines how the supervisor reacts to it."""
+
     WARNING = "warning"
     VIOLATION = "violation"  # fails the `protocol` check
     UNSUPPORTED = "unsupported"  # the program does not implement the workload

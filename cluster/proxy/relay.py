@@ -30,16 +30,16 @@ def reset_on_close(connection: socket.socket) -> None:
 
 
 class Relay(ABC):
-    """A socket to the caller, a socket to the target, and the queues between them.
+    """A socket to the caller, a socket to the target, and the queues between them. Each socket is a `RelayEnd`.
 
     A subclass sets the faults of the queues and connects `target_end`. By default, EOF or an error on one socket
-    closes the other after the queued data. A subclass can override `received_eof` to support half-close.
+    closes the other after the queued data. A subclass can override `on_eof` to support half-close.
     """
 
     def __init__(self, forward: DelayQueue, backward: DelayQueue, now_us: Callable[[], Micros]) -> None:
         self.now_us = now_us
-        self.caller_end = RelayEnd(self, outgoing=forward, incoming=backward)
-        self.target_end = RelayEnd(self, outgoing=backward, incoming=forward)
+        self.caller_end = RelayEnd(self, outgoing=forward, from_opposite=backward)
+        self.target_end = RelayEnd(self, outgoing=backward, from_opposite=forward)
 
     @abstractmethod
     def connected(self, end: RelayEnd) -> None:
@@ -50,7 +50,7 @@ class Relay(ABC):
         """Clean up after both sockets have closed. May be called more than once."""
 
     def received(self, end: RelayEnd, data: bytes) -> None:
-        """Forward data that arrived on `end`."""
+        """Forward data that was read from `end` to the opposite socket."""
         other = self.opposite(end)
         if end.outgoing.is_transparent and other.is_writable:
             other.write(data)
@@ -67,14 +67,14 @@ class Relay(ABC):
         return not (end.outgoing.cut or end.outgoing.full)
 
     def finish(self, end: RelayEnd) -> None:
-        """Signal the end of the stream to `end`, which has been sent all queued data. May be called more than once."""
+        """Close `end`, because the opposite socket has closed and all its data has been forwarded.
+
+        This may be called more than once.
+        """
         end.close()
 
     def lost(self, end: RelayEnd) -> None:
-        """Handle the loss of the socket of `end`.
-
-        The data that `end` had received is still forwarded. The relay then calls `finish` for the opposite end.
-        """
+        """Handle the loss of a socket. The data already read from it is forwarded before the other one is closed."""
         end.outgoing.end()
         self.pump()
         if not (self.caller_end.is_open or self.target_end.is_open):
@@ -98,18 +98,22 @@ class Relay(ABC):
 
 
 class RelayEnd(asyncio.Protocol):
-    """One socket of a relay. Data received on it goes to `outgoing`, and data from `incoming` is written to it.
+    """One socket of a relay.
+
+    Args:
+        to_opposite: The queue for the data that is read from this socket.
+        from_opposite: The queue of the data to write to this socket.
 
     Attributes:
         has_failed: The socket was reset, or could not be connected.
     """
 
-    def __init__(self, relay: Relay, outgoing: DelayQueue, incoming: DelayQueue) -> None:
+    def __init__(self, relay: Relay, outgoing: DelayQueue, from_opposite: DelayQueue) -> None:
         self.outgoing = outgoing
         self.is_open = False
         self.has_failed = False
         self.has_received_eof = False
-        self._incoming = incoming
+        self._from_opposite = from_opposite
         self._relay = relay
         self._transport: asyncio.Transport  # set while `is_open`
         self._timer: asyncio.TimerHandle | None = None
@@ -129,11 +133,11 @@ class RelayEnd(asyncio.Protocol):
         if not self.is_writable:
             return
         now_us = self._relay.now_us
-        if chunks := self._incoming.take(now_us()):
+        if chunks := self._from_opposite.take(now_us()):
             self._transport.write(b"".join(chunks))
-        if self._incoming.finished:
+        if self._from_opposite.finished:
             self._relay.finish(self)
-        elif (due_us := self._incoming.next_due_us) is not None:
+        elif (due_us := self._from_opposite.next_due_us) is not None:
             self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / SECOND, self._relay.pump)
 
     def update_reading(self) -> None:

@@ -40,12 +40,12 @@ class ServerConnection(Relay):
         super().__init__(DelayQueue(rng, lossy=False), DelayQueue(rng, lossy=False), now_us)
         self.forward, self.backward = links
         self._dial = dial
-        self._on_closed = on_closed
+        self._notify_closed = on_closed
         self._dialing: asyncio.Task[bool] | None = None
         self._is_closed = False
         self._count_opened()
 
-    def move_to(self, links: tuple[Link, Link]) -> None:
+    def reassign_links(self, links: tuple[Link, Link]) -> None:
         """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
         self.forward.counters.connections -= 1
         self.forward.counters.open_connections -= 1
@@ -96,10 +96,10 @@ class ServerConnection(Relay):
         return not end.outgoing.full
 
     def received_eof(self, end: RelayEnd) -> bool:
-        """Forward a half-close, or reset the connection if a partition has kept it from the server. Return True."""
+        """Forward a half-close. Always return True, which keeps the socket open for writing."""
         if self._dialing is None:
-            # On a real network the handshake would have timed out. Keeping such connections would let the retries
-            # during a long partition exhaust the connection limit.
+            # A partition prevented the connection to the server. On a real network the handshake would have timed out.
+            # Keeping such connections would let the retries during a long partition exhaust the connection limit.
             self.reset()
         else:
             end.outgoing.put(b"", self.now_us())  # delays the EOF like data
@@ -108,7 +108,7 @@ class ServerConnection(Relay):
         return True
 
     def finish(self, end: RelayEnd) -> None:
-        """Pass the other side's reset, close or half-close on to `end`, which has been sent all queued data."""
+        """Close `end` in the same way as the opposite socket was closed: by a reset, a close or a half-close."""
         if self.opposite(end).has_failed:
             end.abort()
         elif end.has_received_eof or not self.opposite(end).is_open:
@@ -125,4 +125,4 @@ class ServerConnection(Relay):
         if self._dialing is not None:
             self._dialing.cancel()
         self.forward.counters.open_connections -= 1
-        self._on_closed(self)
+        self._notify_closed(self)

@@ -251,7 +251,7 @@ class ServerProxy:
         source, route = self._connections[connection]
         owner = await self._find_owner(source, route)
         if not isinstance(owner, Outsider) and connection in self._connections:
-            connection.move_to(self._links_between(owner, route.server))
+            connection.reassign_links(self._links_between(owner, route.server))
 
     def _links_between(self, caller: NodeId, server: NodeId) -> tuple[Link, Link]:
         return self._links.get(caller, server), self._links.get(server, caller)

@@ -12,7 +12,7 @@ import fcntl
 import os
 import termios
 from collections import deque
-from typing import Final
+from typing import Final, NamedTuple
 
 from cluster.core.types import Micros
 from cluster.maelstrom.message import LineSplitter
@@ -20,26 +20,32 @@ from cluster.router.launcher import Handover
 
 # The most bytes to transfer per pipe and loop iteration, so that a flooding node delays the others only briefly.
 READ_BYTES_MAX: Final = 16 * 1024
-FLOOD_READ_BYTES_MAX: Final = 1024  # the read limit for one second after reading from a flooding node resumes
+# After the router resumes reading from a node that flooded it, this lower limit applies for one second.
+FLOOD_READ_BYTES_MAX: Final = 1024
 WRITE_BYTES_MAX: Final = 64 * 1024
-# `NodePipes` keeps a log of its writes to stdin, to measure the age of unread input. After this many new writes, it
-# removes those that the node has already read.
-_WRITES_KEPT_MAX = 1_024
+# `NodePipes` logs its writes to stdin, to measure the age of unread input. It prunes the log after this many writes.
+_PRUNE_INTERVAL_WRITES = 1_024
+
+
+class PipeDescriptors(NamedTuple):
+    """The file descriptors that a new node process passes to the router.
+
+    The router keeps `stdin_read`, because some operating systems report a pipe's unread bytes only on the read end.
+    """
+
+    stdin_read: int
+    stdin_write: int
+    stdout_read: int
+    stderr_read: int
 
 
 class NodePipes:
-    """The pipes of the node process that `handover` identifies.
+    """The pipes of one node process. `process` is the message with which the process passed them to the router."""
 
-    `descriptors` are the read and write ends of stdin, and the read ends of stdout and stderr.
-
-    The router keeps the read end of stdin, because some operating systems report a pipe's unread bytes only on the
-    read end.
-    """
-
-    def __init__(self, handover: Handover, descriptors: list[int]) -> None:
-        self.node = handover.node
-        self.epoch = handover.epoch
-        self.pid = handover.pid
+    def __init__(self, process: Handover, descriptors: PipeDescriptors) -> None:
+        self.node = process.node
+        self.epoch = process.epoch
+        self.pid = process.pid
         self._stdin_read, self.stdin, self.stdout, self.stderr = descriptors
         for descriptor in (self.stdin, self.stdout, self.stderr):
             os.set_blocking(descriptor, False)
@@ -48,7 +54,7 @@ class NodePipes:
         self.flooding_until_us: Micros = 0
         self._writes: deque[tuple[Micros, bytes]] = deque()  # the newest writes, which may be unread
         self._writes_bytes = 0
-        self._trim_at = _WRITES_KEPT_MAX
+        self._prune_at_length = _PRUNE_INTERVAL_WRITES
 
     def write(self, buffer: bytearray, now_us: Micros) -> bytes:
         """Write as much of `buffer` as fits to stdin, and return the written bytes."""
@@ -59,21 +65,20 @@ class NodePipes:
             return b""
         self._writes.append((now_us, data))
         self._writes_bytes += len(data)
-        if len(self._writes) > self._trim_at or self._writes_bytes > 4 * WRITE_BYTES_MAX:
-            self._forget_read_writes()
-            self._trim_at = len(self._writes) + _WRITES_KEPT_MAX
+        if len(self._writes) > self._prune_at_length or self._writes_bytes > 4 * WRITE_BYTES_MAX:
+            self._prune_consumed_writes(count_unread_bytes(self._stdin_read))
+            self._prune_at_length = len(self._writes) + _PRUNE_INTERVAL_WRITES
         return data
 
-    def _forget_read_writes(self) -> int:
-        """Remove the writes that the node has fully read from the log of writes. Return the number of unread bytes."""
-        unread_bytes = count_unread_bytes(self._stdin_read)
+    def _prune_consumed_writes(self, unread_bytes: int) -> None:
+        """Remove the writes that the node has fully read from the log, given the bytes left in the stdin pipe."""
         while self._writes and self._writes_bytes - len(self._writes[0][1]) >= unread_bytes:
             self._writes_bytes -= len(self._writes.popleft()[1])
-        return unread_bytes
 
     def unread_input(self, now_us: Micros) -> tuple[int, Micros]:
         """Return the number of lines in the stdin pipe, and the time since the oldest was written."""
-        unread_bytes = self._forget_read_writes()
+        unread_bytes = count_unread_bytes(self._stdin_read)
+        self._prune_consumed_writes(unread_bytes)
         if not self._writes:
             return 0, 0
         unread = b"".join(data for _, data in self._writes)[-unread_bytes:]

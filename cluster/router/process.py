@@ -39,7 +39,14 @@ from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
-from cluster.router.pipes import FLOOD_READ_BYTES_MAX, READ_BYTES_MAX, NodePipes, count_unread_bytes, read_available
+from cluster.router.pipes import (
+    FLOOD_READ_BYTES_MAX,
+    READ_BYTES_MAX,
+    NodePipes,
+    PipeDescriptors,
+    count_unread_bytes,
+    read_available,
+)
 from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.router.quiescence import QuiescenceWait
 from cluster.router.stderr_log import StderrLog
@@ -203,7 +210,7 @@ class Router:
             data, descriptors, _, _ = socket.recv_fds(connection, HANDOVER_BYTES_MAX, HANDOVER_PIPES)
         if not data:
             return  # the process was killed before it could send them
-        pipes = NodePipes(msgspec.msgpack.decode(data, type=Handover), descriptors)
+        pipes = NodePipes(msgspec.msgpack.decode(data, type=Handover), PipeDescriptors(*descriptors))
         self._drain(pipes.node)
         self._pipes[pipes.node] = self._logging[pipes.stderr] = pipes
         self._watch(pipes.stdout, partial(self._read_stdout, pipes))

@@ -24,6 +24,7 @@ import msgspec
 
 from cluster.backends.address import ETCD
 from cluster.backends.etcd.interface import Refused
+from cluster.backends.etcd.node_processes import NodeProcesses
 from cluster.backends.etcd.policy import build_policy
 from cluster.backends.etcd.raft_client import RaftKv, format_node_url
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
@@ -34,7 +35,7 @@ from cluster.core.errors import EnvironmentFailed, ProtocolError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, compose, partition_sides
-from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
+from cluster.processes.zygote import Report
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
@@ -45,10 +46,8 @@ from cluster.telemetry.control import Hello, NodeSpec
 from cluster.telemetry.events import (
     Event,
     FaultPlanApplied,
-    NodeReady,
     NodeState,
     PlanChanged,
-    ProcessChanged,
     RoleReported,
 )
 from cluster.telemetry.roster import build_roster
@@ -85,27 +84,23 @@ class RaftGroup(Group):
         self._process_of_node = {f"n{number}": name for number, name in enumerate(spec.names, 1)}
         self._node_of_process = {name: node for node, name in self._process_of_node.items()}
         self._members = dict(zip(self._process_of_node, spec.ports, strict=True))
-        self._epochs = dict.fromkeys(self._process_of_node, 0)
-        self._pids = dict.fromkeys(self._process_of_node, 0)
-        self._serving: set[NodeId] = set()
         self._plan = FaultPlan()
-        self._plan_versions = dict.fromkeys(
-            self._process_of_node, 0
-        )  # the newest plan version that each node has applied
+        self._plan_versions = dict.fromkeys(self._process_of_node, 0)  # the newest that each node has applied
         self._event_arrived = asyncio.Event()
         self._event_hub = EventHub()
+        self._processes = NodeProcesses(tuple(self._process_of_node), self._event_hub)
         clock = LabClock()
         self._connected = ConnectedNodes(clock)
         no_clients = WorkloadClients(clock, lambda history: None)
-        # The collector receives the nodes' telemetry. It looks the nodes up through the `ProcessRegistry` interface,
-        # which this class implements with `nodes`, `clients`, `epoch` and `ready`.
-        self._collector = Collector(self, self._event_hub, self._connected, no_clients, _reject_attached_client)
+        # The collector receives the nodes' telemetry.
+        self._collector = Collector(self._processes, self._event_hub, self._connected, no_clients, _reject_dashboard)
         self.urls = tuple(format_node_url(node, port, self._secret) for node, port in self._members.items())
 
     async def open(self) -> None:
+        nodes = self._processes.nodes
         self._event_hub.listen(self._on_event)
         self._event_hub.emit(
-            build_lab_opened(run="kv", seed=self._spec.seed, nodes=self.nodes, voters=self.nodes, policy=self._policy)
+            build_lab_opened(run="kv", seed=self._spec.seed, nodes=nodes, voters=nodes, policy=self._policy)
         )
         await self._collector.open(str(self._spec.folder / "control.sock"))
 
@@ -115,19 +110,19 @@ class RaftGroup(Group):
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         """Return the launch parameters for a node's next process, which reuses its data directory. `urls` is unused."""
         node = self._node_of_process[name]
-        self._epochs[node] += 1
+        epoch = self._processes.begin_epoch(node)
         data_dir = self._spec.folder / name
         data_dir.mkdir(mode=0o700, exist_ok=True)
         spec = NodeSpec(
             node=node,
-            epoch=self._epochs[node],
+            epoch=epoch,
             members=self._members,
             voters=tuple(self._members),
             policy=self._policy,
             secret=self._secret,
             data_dir=str(data_dir),
             control_path=str(self._spec.folder / "control.sock"),
-            seed=self._spec.seed * 1_009 + int(node[1:]) * 101 + self._epochs[node],
+            seed=self._spec.seed * 1_009 + int(node[1:]) * 101 + epoch,
             state_interval_us=_STATE_REPORT_INTERVAL_US,
             plan=self._plan,
             niceness=0,
@@ -155,33 +150,17 @@ class RaftGroup(Group):
 
     def on_process_report(self, report: Report) -> None:
         """Record that a node's process has started, stopped, continued or exited."""
-        node = self._node_of_process[report.name]
-        match report:
-            case Started(pid=pid, at_us=at_us):
-                self._pids[node] = pid
-                self._serving.discard(node)
-                self._emit_process_state(node, at_us, "starting", "started")
-            case Stopped(at_us=at_us):
-                self._emit_process_state(node, at_us, "paused", "SIGSTOP")
-            case Continued(at_us=at_us):
-                self._emit_process_state(node, at_us, "up" if node in self._serving else "starting", "SIGCONT")
-            case Exited(at_us=at_us, status=status):
-                self._emit_process_state(node, at_us, "down", f"exited with {status}")
-            case _:
-                pass
+        self._processes.on_report(self._node_of_process[report.name], report)
 
     def resolve(self, role: str) -> tuple[str, ...]:
         """Return the processes that have a role such as `leader`, according to the running nodes' telemetry."""
         return tuple(self._process_of_node[node] for node in resolve((role,), build_roster(self._event_hub.view)))
 
-    def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, reason: str) -> None:
-        self._event_hub.emit(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], reason))
-
     # ---- faults -------------------------------------------------------------------------------------------------
 
     async def apply(self, links: tuple[LinkFault, ...]) -> None:
         """Make `links` the new fault plan, and wait until every running node has confirmed it."""
-        own = tuple(
+        node_faults = tuple(
             msgspec.structs.replace(
                 link, source=self._node_of_process[link.source], target=self._node_of_process[link.target]
             )
@@ -189,7 +168,7 @@ class RaftGroup(Group):
             if link.source in self._node_of_process and link.target in self._node_of_process
         )
         # `compose` merges several faults on one link and sorts the links.
-        plan = compose([FaultPlan(0, (link,)) for link in own], self._plan.version + 1)
+        plan = compose([FaultPlan(0, (link,)) for link in node_faults], self._plan.version + 1)
         if plan.links == self._plan.links:
             return
         self._plan = plan
@@ -215,24 +194,6 @@ class RaftGroup(Group):
         ]
 
     # ---- telemetry ----------------------------------------------------------------------------------------------
-
-    @property
-    def nodes(self) -> tuple[NodeId, ...]:
-        return tuple(self._process_of_node)
-
-    @property
-    def clients(self) -> tuple[str, ...]:
-        """Always empty: the incident's own processes are the clients, and they send no telemetry here."""
-        return ()
-
-    def epoch(self, name: str) -> int:
-        """Return how many times the node has been launched. This number identifies its newest process."""
-        return self._epochs[name]
-
-    def ready(self, event: NodeReady) -> None:
-        """Record that a node has started to serve requests."""
-        self._serving.add(event.node)
-        self._emit_process_state(event.node, event.at_us, "up", "serves")
 
     def _on_event(self, event: Event) -> None:
         """Write role, fault plan and state events to the node's trace file, and wake `_wait_for_event`."""
@@ -279,6 +240,6 @@ async def _serves_reads(kv: RaftKv) -> bool:
     return True
 
 
-def _reject_attached_client(connection: ControlConnection, hello: Hello) -> ConnectionHandler:
+def _reject_dashboard(connection: ControlConnection, hello: Hello) -> ConnectionHandler:
     """Reject a dashboard that tries to attach to this cluster. Incidents are viewed on the incidents screen."""
     raise ProtocolError("cannot attach: this Raft cluster belongs to an incident run; view it on the incidents screen")

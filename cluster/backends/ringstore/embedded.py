@@ -28,11 +28,11 @@ from cluster.backends.ringstore.protocol import (
     FROM_NODE,
     TO_NODE,
     PlanApplied,
-    Registry,
+    SeedRegistry,
     SetPlan,
     SetPolicy,
     StoreSpec,
-    Traced,
+    TraceEvent,
 )
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.policy import Policy
@@ -78,7 +78,7 @@ class StoreGroup(Group):
         self._layout = build_layout(spec.names, data_centers(spec.options), spec.options.get("policy", {}))
         self._registry = None
         if self._layout.seeds == ():
-            self._registry = Registry(
+            self._registry = SeedRegistry(
                 spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_REGISTRY_TTL_MS * spec.scale)
             )
         self._start_counts = dict.fromkeys(spec.names, 0)
@@ -121,13 +121,14 @@ class StoreGroup(Group):
             secret=self._secret,
             db_path=str(self._spec.folder / f"{name}.db"),
             control_path=str(self._spec.folder / "control.sock"),
-            seed=self._spec.seed,
+            rng_seed=self._spec.seed,
             plan=self._plan,
             # At its first start, a node is given the complete ring, so it needs no seed.
-            seeds=layout.seeds if is_restart else None,
+            needs_seed_node=is_restart and layout.seeds is not None,
+            seed_nodes=layout.seeds or (),
             registry=self._registry,
             start_delay_us=round(SECOND * self._spec.scale) if is_delayed else 0,
-            clock=self._spec.clock,
+            clock_path=self._spec.clock,
         )
         return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
@@ -191,8 +192,10 @@ class StoreGroup(Group):
 
     # ---- messages from nodes ------------------------------------------------------------------------------------
 
-    def _on_message(self, connection: CallbackConnection[PlanApplied | Traced], message: PlanApplied | Traced) -> None:
-        if isinstance(message, Traced):
+    def _on_message(
+        self, connection: CallbackConnection[PlanApplied | TraceEvent], message: PlanApplied | TraceEvent
+    ) -> None:
+        if isinstance(message, TraceEvent):
             self._trace(message.node, f"store.{message.event}", {"mono_ns": message.at_us * 1_000, **message.fields})
         else:
             self._node_by_connection[connection] = message.node

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from cluster.backends.ringstore.protocol import PEER, REPLY, REQUEST, ClientReply, PlanApplied, StoreSpec, Traced
+from cluster.backends.ringstore.protocol import PEER, REPLY, REQUEST, ClientReply, PlanApplied, StoreSpec, TraceEvent
 from cluster.backends.ringstore.rowfile import RowFile
 from cluster.core.clock import PauseDetector
 from cluster.core.effects import FromGossip, SendGossip
@@ -60,7 +60,7 @@ class LiveNode:
         self,
         spec: StoreSpec,
         rng: Rng,
-        send_to_runner: Callable[[PlanApplied | Traced], None],
+        send_to_runner: Callable[[PlanApplied | TraceEvent], None],
         on_fatal_error: Callable[[BaseException], None],
     ) -> None:
         self._spec = spec
@@ -69,7 +69,14 @@ class LiveNode:
         self._file = RowFile(spec.db_path)
         ring = {**spec.ring, **self._file.ring()}
         self._node = RingStoreNode(
-            spec.node, ring, spec.policy, rng, spec.incarnation, self._file.rows(), self._file.hints(), spec.seeds
+            spec.node,
+            ring,
+            spec.policy,
+            rng,
+            spec.incarnation,
+            self._file.rows(),
+            self._file.hints(),
+            spec.seed_nodes if spec.needs_seed_node else None,
         )
         self._shim = FaultShim(spec.node, rng)
         # In the trace file, a warning is an event named "complaint".
@@ -210,7 +217,7 @@ class LiveNode:
 
     def _trace(self, event: str, **fields: Any) -> None:
         """Send an event to the runner, which writes it to this node's trace file."""
-        self._send_to_runner(Traced(self._spec.node, now_us(), event, fields))
+        self._send_to_runner(TraceEvent(self._spec.node, now_us(), event, fields))
 
     def _schedule_next_step(self) -> None:
         if self._timer is not None:

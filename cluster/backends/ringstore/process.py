@@ -24,7 +24,7 @@ from cluster.backends.ringstore.protocol import (
     SetPlan,
     SetPolicy,
     StoreSpec,
-    Traced,
+    TraceEvent,
 )
 from cluster.backends.ringstore.registry import follow_seed_registry
 from cluster.net.connection import CallbackConnection
@@ -36,7 +36,7 @@ from cluster.workload.run_clock import loop_with_lab_clock, now_us
 def run(payload: bytes) -> None:
     """Run a node until it exits. `payload` is a MessagePack-encoded `StoreSpec`."""
     spec = msgspec.msgpack.decode(payload, type=StoreSpec)
-    with asyncio.Runner(loop_factory=loop_with_lab_clock(spec.clock, loop_factory())) as runner:
+    with asyncio.Runner(loop_factory=loop_with_lab_clock(spec.clock_path, loop_factory())) as runner:
         runner.run(_run_node(spec))
 
 
@@ -56,12 +56,12 @@ async def _run_node(spec: StoreSpec) -> None:
     control = CallbackConnection(TO_NODE, on_message, lambda connection: os._exit(0))
     await asyncio.get_running_loop().create_unix_connection(lambda: control, spec.control_path)
 
-    def send_to_runner(message: PlanApplied | Traced) -> None:
+    def send_to_runner(message: PlanApplied | TraceEvent) -> None:
         control.send(FROM_NODE, message)
 
-    rng = random.Random(f"{spec.seed}/{spec.node}/{spec.incarnation}")  # reproducible; not used for secrets
+    rng = random.Random(f"{spec.rng_seed}/{spec.node}/{spec.incarnation}")  # reproducible; not used for secrets
     if spec.start_delay_us:
-        send_to_runner(Traced(spec.node, now_us(), "held_back", {"ms": spec.start_delay_us // 1_000}))
+        send_to_runner(TraceEvent(spec.node, now_us(), "held_back", {"ms": spec.start_delay_us // 1_000}))
         await asyncio.sleep(spec.start_delay_us / 1e6)
     async with asyncio.TaskGroup() as tasks:
         node = LiveNode(spec, rng, send_to_runner, _crash_with_error)

@@ -1,7 +1,6 @@
 """The wire messages and codecs between ring store nodes, their clients and the incident runner.
 
-A *seed* is a node that a starting node contacts to join the ring. A *fault plan* is the versioned list of the link
-faults that the nodes must inject.
+A *seed node* is a node that a restarted node contacts to rejoin the ring.
 """
 
 from __future__ import annotations
@@ -17,12 +16,12 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.net.framing import Codec
 
-# The exit status of a node that could not reach any of its seeds.
+# The exit status of a node that could not reach any seed node.
 EXIT_NO_SEEDS = 1
 
 
-class Registry(msgspec.Struct, frozen=True):
-    """The key-value store in which nodes look up the seed: its URLs, the key prefix, and the TTL of the entry."""
+class SeedRegistry(msgspec.Struct, frozen=True):
+    """An external key-value store in which a key under `prefix` names the seed node, and expires after `ttl_ms`."""
 
     urls: tuple[str, ...]
     prefix: str
@@ -35,10 +34,11 @@ class StoreSpec(msgspec.Struct, frozen=True):
     Attributes:
         incarnation: The incarnation number, which increases with every start.
         ports: The port of every node, on 127.0.0.1.
-        seed: The random seed. It is unrelated to `seeds`.
-        seeds: The seed nodes to contact before serving. If this is empty, the node looks its seed up in `registry`. If
-            it is None, the node needs no seed.
+        plan: The link faults that the node must inject.
+        needs_seed_node: Whether the node must reach a seed node before it serves requests.
+        seed_nodes: The configured seed nodes, if `registry` is not used to discover one.
         start_delay_us: The delay between the start of the process and the start of the node.
+        clock_path: The file that holds the run's clock, or "" if the run cannot be frozen.
     """
 
     node: NodeId
@@ -49,12 +49,13 @@ class StoreSpec(msgspec.Struct, frozen=True):
     secret: bytes
     db_path: str  # the path of its SQLite database
     control_path: str  # the path of the runner's control socket
-    seed: int
+    rng_seed: int
     plan: FaultPlan = FaultPlan()
-    seeds: tuple[NodeId, ...] | None = None
-    registry: Registry | None = None
+    needs_seed_node: bool = False
+    seed_nodes: tuple[NodeId, ...] = ()
+    registry: SeedRegistry | None = None
     start_delay_us: Micros = 0
-    clock: str = ""  # see `GroupSpec.clock`
+    clock_path: str = ""
 
 
 # ---- clients ----------------------------------------------------------------------------------------------------
@@ -74,7 +75,7 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a"):
 
 
 class PlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
-    """Confirms the fault plan version that is active at a node.
+    """Confirms which version of the link faults (`FaultPlan`) a node injects.
 
     A node's first `PlanApplied` also signals that the node accepts connections.
     """
@@ -83,7 +84,7 @@ class PlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
     version: int
 
 
-class Traced(msgspec.Struct, frozen=True, array_like=True, tag="trace"):
+class TraceEvent(msgspec.Struct, frozen=True, array_like=True, tag="trace"):
     """An event that a node reports to the runner, which writes it to the node's trace file."""
 
     node: NodeId
@@ -107,5 +108,5 @@ class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="policy"):
 PEER: Codec[Message] = Codec(Message)
 REQUEST: Codec[ClientRequest] = Codec(ClientRequest)
 REPLY: Codec[ClientReply] = Codec(ClientReply)
-FROM_NODE: Codec[PlanApplied | Traced] = Codec(PlanApplied | Traced)
+FROM_NODE: Codec[PlanApplied | TraceEvent] = Codec(PlanApplied | TraceEvent)
 TO_NODE: Codec[SetPlan | SetPolicy] = Codec(SetPlan | SetPolicy)

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from cluster.backends.etcd.interface import Refused
 from cluster.backends.etcd.lock import KvLock
 from cluster.backends.etcd.open_client import open_urls
-from cluster.backends.ringstore.protocol import Registry
+from cluster.backends.ringstore.protocol import SeedRegistry
 from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.types import NodeId, Rng
 
@@ -26,7 +26,7 @@ _POLLS_PER_TTL = 8
 
 
 async def follow_seed_registry(
-    registry: Registry, node: NodeId, start_count: int, rng: Rng, on_seed: Callable[[NodeId], None]
+    registry: SeedRegistry, node: NodeId, start_count: int, rng: Rng, on_seed: Callable[[NodeId], None]
 ) -> None:
     """Keep trying to register `node` as the seed, until cancelled.
 

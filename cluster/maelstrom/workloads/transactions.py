@@ -1,4 +1,8 @@
-"""The txn-list-append and txn-rw-register workloads: transactions of reads and uniquely valued writes."""
+"""The txn-list-append and txn-rw-register workloads: transactions of reads and uniquely valued writes.
+
+A transaction is a list of *micro-operations* `[f, key, value]`, such as `[["r", 1, null], ["w", 1, 5]]`. The response
+repeats the list, with the result of each read filled in.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,13 @@ from cluster.telemetry.control import OwnSpec
 _DEFAULT_KEY_COUNT = 10
 _DEFAULT_WRITES_PER_KEY = 16
 
+MicroOp = list[Any]  # [f, key, value]
+
 
 class RwRegister(Workload):
-    write_function: ClassVar[str] = "w"
+    """Transactions that read and overwrite registers."""
+
+    write_name: ClassVar[str] = "w"  # the `f` of a micro-operation that writes
 
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
@@ -24,32 +32,35 @@ class RwRegister(Workload):
         )
 
     def next_operation(self, client: Client) -> Operation:
+        """Generate a random transaction."""
         length = 1 + self._rng.randrange(self._options.max_txn_length)
-        steps: list[list[Any]] = []
-        while len(steps) < length:
+        micro_ops: list[MicroOp] = []
+        while len(micro_ops) < length:
             if self._rng.random() < 0.5:
-                steps.append(["r", self._keys.pick(), None])
+                micro_ops.append(["r", self._keys.pick(), None])
                 continue
             key, value = self._keys.use()
             # The checker can order a register's versions only if a transaction reads the key before it writes it.
-            if self.write_function == "w" and len(steps) + 2 <= length:
-                steps.append(["r", key, None])
-            steps.append([self.write_function, key, value])
-        return _build_transaction(steps)
+            if self.write_name == "w" and len(micro_ops) + 2 <= length:
+                micro_ops.append(["r", key, None])
+            micro_ops.append([self.write_name, key, value])
+        return _build_transaction(micro_ops)
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        steps = require_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
-        if len(steps) != len(operation.value) or not all(map(_matches_requested_step, operation.value, steps)):
+        """Return the response's micro-operations, for the history. Raise `InvalidMessage` if they are invalid."""
+        micro_ops = require_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
+        if len(micro_ops) != len(operation.value) or not all(map(_matches_request, operation.value, micro_ops)):
             expected = quote_value(operation.value)
             raise InvalidMessage(
-                f"txn_ok must repeat {expected} with the read results filled in, got {quote_value(steps)}"
+                f"txn_ok must repeat {expected} with the read results filled in, got {quote_value(micro_ops)}"
             )
-        for f, key, value in steps:
-            if f == "r" and self.write_function == "append" and not isinstance(value, list | None):
+        for f, key, value in micro_ops:
+            if f == "r" and self.write_name == "append" and not isinstance(value, list | None):
                 raise InvalidMessage(f"the read of key {key} must return an array or null, got {quote_value(value)}")
-        return steps
+        return micro_ops
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
+        """Yield transactions that together read every key that is still in use."""
         keys = self._keys.active
         length = self._options.max_txn_length
         for start in range(0, len(keys), length):
@@ -57,13 +68,18 @@ class RwRegister(Workload):
 
 
 class ListAppend(RwRegister):
-    write_function = "append"
+    """Transactions that read lists and append to them."""
+
+    write_name = "append"
 
 
-def _build_transaction(steps: list[list[Any]]) -> Operation:
-    return Operation("txn", steps, {"type": "txn", "txn": steps}, is_read=all(f == "r" for f, _, _ in steps))
+def _build_transaction(micro_ops: list[MicroOp]) -> Operation:
+    return Operation(
+        "txn", micro_ops, {"type": "txn", "txn": micro_ops}, is_read=all(f == "r" for f, _, _ in micro_ops)
+    )
 
 
-def _matches_requested_step(requested: list[Any], returned: list[Any]) -> bool:
+def _matches_request(requested: MicroOp, returned: MicroOp) -> bool:
+    """Return whether a micro-operation was returned unchanged, apart from the result of a read."""
     compared = 2 if requested[0] == "r" else 3
     return requested[:compared] == returned[:compared] and bool not in map(type, returned[:compared])

@@ -46,7 +46,7 @@ from cluster.net.framing import Codec, FrameSplitter
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
-from cluster.router.pipes import NodePipes
+from cluster.router.pipes import NodePipes, PipeDescriptors
 from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.router.servers.bypasses import BypassDetector
 from cluster.router.servers.link_sampler import LinkSampler
@@ -181,7 +181,7 @@ class ServerRouter:
     def _advance(self) -> None:
         """Run one iteration of the main loop: start due operations, call `_tick` if it is due, and send reports."""
         self._clock.update()
-        self._workload.advance()
+        self._workload.start_due_operations()
         is_tick = self._clock.machine_us >= self._tick_due_us
         if is_tick:
             self._tick()
@@ -247,7 +247,7 @@ class ServerRouter:
             self._workload.run_operation(request, command)
         else:  # the supervisor sends no other command than `finish`
             self._finish_request = request
-            self._workload.finish()
+            self._workload.request_final_reads()
 
     async def _await_cluster(self, request: int) -> None:
         """Respond to the supervisor's request numbered `request` once the workload can start.
@@ -288,7 +288,9 @@ class ServerRouter:
             data, descriptors, _, _ = socket.recv_fds(connection, HANDOVER_BYTES_MAX, HANDOVER_PIPES)
             if data and not self._is_stopping:
                 self._clock.update()
-                self._connect_process(NodePipes(msgspec.msgpack.decode(data, type=Handover), descriptors))
+                self._connect_process(
+                    NodePipes(msgspec.msgpack.decode(data, type=Handover), PipeDescriptors(*descriptors))
+                )
 
     def _connect_process(self, pipes: NodePipes) -> None:
         """Start using a server or adapter that has just handed over its pipes."""
@@ -326,7 +328,7 @@ class ServerRouter:
         """Do the work that is due every `_TICK_US`: handle timeouts, and report output, problems and traffic."""
         now = self._clock.machine_us
         self._tick_due_us = now + _TICK_US
-        self._workload.tick()
+        self._workload.check_deadlines()
         self._report_output()
         for refusal, text in _REFUSAL_TEXTS.items():
             if self._proxy.refusals.pop(refusal, 0):

@@ -30,16 +30,17 @@ SINGLE_LEADER_TIMEOUT_US: Final[Micros] = 20 * SECOND
 class ServerWorkload:
     """The clients of one lab.
 
-    The caller drives them with two methods: `advance` starts operations, and `tick` handles timeouts.
+    A server is *leader-only* if it accepts requests only while it is the leader. Requests for such a server are sent to
+    a current leader instead.
 
     Args:
         roles: Tracks which servers claim to be the leader.
         outbox: The queue of messages to the supervisor, the process that controls the lab.
         create_rng: Returns a seeded random number generator for the named purpose.
-        on_response: Called when a server responds, so that the caller can call `advance`.
+        on_response: Called when a server responds, so that the caller can call `start_due_operations`.
 
     Attributes:
-        is_finished: Whether the final reads that `finish` started are complete.
+        is_finished: Whether the final reads are complete.
     """
 
     def __init__(
@@ -80,19 +81,19 @@ class ServerWorkload:
 
     @property
     def next_due_us(self) -> Micros | None:
-        """The time at which `advance` must next be called, or None if no operation is scheduled."""
+        """When to call `start_due_operations` next, or None if no operation is scheduled."""
         return None if self._clock.is_frozen else (self._final_reads or self._generator).next_due_us
 
     def set_rate(self, rate: float) -> None:
         """Set the number of random operations per second."""
         self._generator.set_rate(rate)
 
-    def advance(self) -> None:
+    def start_due_operations(self) -> None:
         """Start the operations that are due. Call this at `next_due_us` and after each response."""
         if not self._clock.is_frozen:
             (self._final_reads or self._generator).advance()
 
-    def tick(self) -> None:
+    def check_deadlines(self) -> None:
         """Time out overdue requests, and start the final reads if they are due. Call this periodically."""
         self.gateway.expire(self._options.init_timeout_us)
         if self._finish_deadline_us is None or not self._generator.is_idle:
@@ -107,19 +108,18 @@ class ServerWorkload:
             self._workload, self._clients, list(self._servers), 0, self._clock, self._end_final_reads
         )
 
-    def finish(self) -> None:
-        """Stop the random operations. `tick` starts the final reads once the outstanding operations have ended.
+    def request_final_reads(self) -> None:
+        """Stop the random operations, and schedule the final reads for when the outstanding operations have ended.
 
-        If requests must go to the leader, the final reads also wait until exactly one server claims that role.
+        With leader-only servers, the final reads also wait until exactly one server claims to be the leader.
         """
         self._generator.set_rate(0)
         self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US
 
-    def run_operation(self, request: int, command: model.Put | model.Get) -> None:
-        """Run an operator's `put` or `get`, and respond to the command numbered `request` when it completes.
+    def run_operation(self, request_id: int, command: model.Put | model.Get) -> None:
+        """Run an operator's `put` or `get`, and send the supervisor a response to `request_id` when it completes.
 
-        The operation goes to the leader. If no leader is available, it goes to a random server that accepts requests
-        without being the leader.
+        The operation goes to the leader, or else to a random server that is not leader-only.
         """
         available = [node for node in self._servers if node in self._clients.ready - self.paused]
         if self._roles.leader in available:
@@ -127,7 +127,9 @@ class ServerWorkload:
         elif accepting := [node for node in available if not self._servers[node].is_leader_only]:
             node = accepting[self._rng.randrange(len(accepting))]
         else:
-            self._outbox.send(Response(request, False, "there is no leader" if available else "no server is running"))
+            self._outbox.send(
+                Response(request_id, False, "there is no leader" if available else "no server is running")
+            )
             return
         assert node is not None
         name = self._servers[node].name
@@ -136,14 +138,14 @@ class ServerWorkload:
         self._clients.invoke(
             self._clients.create(node),
             operation,
-            lambda outcome, result: self._outbox.send(build_response(request, command, name, outcome, result)),
+            lambda outcome, result: self._outbox.send(build_response(request_id, command, name, outcome, result)),
             node=node,
             # The user's own clients may write any key except the workload's, and their writes are not in the history.
             is_recorded=isinstance(operation.request["key"], int),
         )
 
     def _route(self, node: NodeId) -> NodeId | None:
-        """Return the server that gets a request for `node`: `node` itself, or a leader (if any) if one is required."""
+        """Return the server to which to send a request for `node`, or None if it needs a leader and there is none."""
         if not self._servers[node].is_leader_only:
             return node
         leaders = [leader for leader in self._roles.leaders if leader in self._servers]

@@ -10,7 +10,7 @@ import pytest
 
 from cluster.backends.group import GroupSpec
 from cluster.backends.ringstore.embedded import prepare
-from cluster.backends.ringstore.protocol import FROM_NODE, StoreSpec, Traced
+from cluster.backends.ringstore.protocol import FROM_NODE, StoreSpec, TraceEvent
 
 REGISTRY = ("raft://:00@127.0.0.1:1/n1",)
 
@@ -27,7 +27,7 @@ async def test_nodes_have_the_names_of_their_processes(tmp_path: Path) -> None:
     assert (spec.node, tuple(spec.ring), tuple(spec.ports)) == ("db2", ("db1", "db2"), ("db1", "db2"))
     await group.open()
     _, writer = await asyncio.open_unix_connection(tmp_path / "control.sock")
-    writer.write(FROM_NODE.encode(Traced(spec.node, 5, "up", {"why": "db1 serves", "asks": ["db1"], "ms": 1})))
+    writer.write(FROM_NODE.encode(TraceEvent(spec.node, 5, "up", {"why": "db1 serves", "asks": ["db1"], "ms": 1})))
     told = await asyncio.wait_for(heard.get(), 5)
     writer.close()
     group.close()
@@ -42,7 +42,7 @@ def test_seeds_are_discovered_from_the_second_start_on(
 ) -> None:
     group = prepare(asked(tmp_path, seeds=seeds), lambda *trace: None)
     specs = [msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec) for _ in range(2)]
-    assert [spec.seeds for spec in specs] == [first, again]
+    assert [spec.seed_nodes if spec.needs_seed_node else None for spec in specs] == [first, again]
     for spec in specs:  # running nodes also maintain the registry
         assert (spec.registry is not None) == (seeds == "registry")
         assert spec.registry is None or (spec.registry.urls, spec.registry.ttl_ms) == (REGISTRY, 4_000)

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from cluster.backends.ringstore import registry
-from cluster.backends.ringstore.protocol import Registry
+from cluster.backends.ringstore.protocol import SeedRegistry
 from tests.cluster.backends.etcd.fake_store import FakeStore
 
 ENTRY_MS = 16  # nodes poll every 2 ms
@@ -40,7 +40,7 @@ async def follower(node: str, life: int = 1):
     told: asyncio.Queue[str] = asyncio.Queue()
     task = asyncio.create_task(
         registry.follow_seed_registry(
-            Registry(("url",), "store:", ENTRY_MS), node, life, random.Random(1), told.put_nowait
+            SeedRegistry(("url",), "store:", ENTRY_MS), node, life, random.Random(1), told.put_nowait
         )
     )
     try:
