@@ -20,7 +20,7 @@ from typing import Any
 from cluster.compat import MovedModule, index, table
 from cluster.compat.resolver import can_patch_constructor
 
-_HEADER = '''"""Old members and keywords, by the module that defines their class or function.
+_HEADER = '''"""Maps renamed class attributes and keyword arguments to their current names, for backward compatibility.
 
 Generated from `cluster.compat.table` by `python -m cluster.compat`. Do not edit.
 """
@@ -48,7 +48,14 @@ def render_index() -> str:
         while path in members.get(module, {}):  # the method was renamed as well
             path = f"{path.rpartition('.')[0]}.{members[module][path]}"
         keywords[module].setdefault(path, {}).update(call.keywords)
-    return "\n".join((_HEADER, _render("MEMBERS", "str", members), _render("KEYWORDS", "dict[str, str]", keywords)))
+    sections = (
+        _HEADER,
+        '# Module -> "Class.old_attribute" -> current attribute.',
+        _render_dict("MEMBERS", "str", members),
+        "# Module -> function or method -> old keyword -> current keyword.",
+        _render_dict("KEYWORDS", "dict[str, str]", keywords),
+    )
+    return "\n".join(sections)
 
 
 def _resolve_current(key: str) -> Any:
@@ -93,7 +100,7 @@ def _locate_function(key: str, call: table.Call) -> tuple[str, str]:
     return found.__module__, f"{found.__qualname__}.__init__"
 
 
-def _render(name: str, value_type: str, entries: Mapping[str, Mapping[str, object]]) -> str:
+def _render_dict(name: str, value_type: str, entries: Mapping[str, Mapping[str, object]]) -> str:
     head = f"{name}: Final[dict[str, dict[str, {value_type}]]] = {{"
     if not entries:
         return head + "}\n"

@@ -1,10 +1,11 @@
-"""Old members and keywords, by the module that defines their class or function.
+"""Maps renamed class attributes and keyword arguments to their current names, for backward compatibility.
 
 Generated from `cluster.compat.table` by `python -m cluster.compat`. Do not edit.
 """
 
 from typing import Final
 
+# Module -> "Class.old_attribute" -> current attribute.
 MEMBERS: Final[dict[str, dict[str, str]]] = {
     "cluster.backends.redis.client": {
         "RedisClient.follow": "replicate_from",
@@ -30,7 +31,17 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Raft.against": "cluster.compat_adapters:raft_against",
         "Raft.transfer_target": "cluster.compat_adapters:raft_transfer_target",
     },
-    "cluster.telemetry.events": {
+    "cluster.telemetry.exits": {
+        "UnexpectedExit.by_itself": "crashed",
+        "UnexpectedExit.how": "description",
+        "UnexpectedExit.last_words": "log_tail",
+    },
+    "cluster.telemetry.node_events": {
+        "NodeWarning.what": "message",
+        "RoleReported.why": "reason",
+        "RumourLearned.teller": "sender",
+    },
+    "cluster.telemetry.supervisor_events": {
         "AttachmentChanged.seat": "client_name",
         "CheckStatusChanged.light": "check_name",
         "CommandDone.seat": "client_name",
@@ -38,15 +49,7 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "FaultEnded.why": "reason",
         "LabClosed.why": "reason",
         "LabOpened.mistakes": "injected_bugs",
-        "NodeWarning.what": "message",
         "ProcessChanged.why": "reason",
-        "RoleReported.why": "reason",
-        "RumourLearned.teller": "sender",
-    },
-    "cluster.telemetry.exits": {
-        "UnexpectedExit.by_itself": "crashed",
-        "UnexpectedExit.how": "description",
-        "UnexpectedExit.last_words": "log_tail",
     },
     "cluster.telemetry.view": {
         "ClusterView.heard_us": "latest_event_us",
@@ -141,7 +144,6 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "scenarios.spec.alerts": {
         "Alert.measure": "expression",
         "Alert.say": "message",
-        "Term.verb": "function",
     },
     "scenarios.spec.backends": {
         "Backend.own_only": "builtin_only",
@@ -166,12 +168,10 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "ServedMetric.cured": "fixed",
         "ServedMetric.measure": "expression",
     },
-    "scenarios.spec.matrix": {
-        "MatrixSpec.figures": "metrics",
-        "MatrixSpec.says": "caption",
-        "MatrixSpec.star": "footnote",
+    "scenarios.spec.expressions": {
+        "Term.verb": "function",
     },
-    "scenarios.spec.model": {
+    "scenarios.spec.incident": {
         "Conflict.toggles": "settings",
         "IncidentSpec.backend": "backends",
         "IncidentSpec.conflict": "conflicts",
@@ -194,12 +194,19 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "VerdictRule.at_least": "min_violations",
         "VerdictRule.bad": "violation_rule",
     },
+    "scenarios.spec.matrix": {
+        "MatrixSpec.figures": "metrics",
+        "MatrixSpec.says": "caption",
+        "MatrixSpec.star": "footnote",
+    },
     "scenarios.spec.processes": {
         "ProcessSpec.calm": "baseline_args",
     },
-    "scenarios.spec.view": {
-        "ColumnStage.says": "text",
+    "scenarios.spec.sources": {
         "Source.is_of": "matches_file",
+    },
+    "scenarios.spec.view_tables": {
+        "ColumnStage.says": "text",
     },
     "scenarios.suppression.outbox_double_publish.outbox": {
         "Outbox.ledger": "open_ledger",
@@ -274,6 +281,7 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     },
 }
 
+# Module -> function or method -> old keyword -> current keyword.
 KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     "scenarios.election.lock_leak_crash.holds": {
         "Holds.has_lease": {"life": "worker_id"},
