@@ -21,6 +21,8 @@ HOME_SCREEN = "live"
 Span = tuple[str, str]
 # One screen line. Rows are hashable, so that they can be cache keys.
 Row = tuple[Span, ...]
+# A screen line that is still being built.
+Line = list[Span]
 
 COMMAND_HISTORY_MAX = 200
 # The number of recent keys shown to an audience (see `UiState.presenting`).

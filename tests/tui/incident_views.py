@@ -14,7 +14,7 @@ from scenarios.watch.description import describe_run
 from scenarios.watch.messages import Clock, RecordLines
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import ObservedFault, RunView
-from tui.modes.incidents.runs import build_incident_details
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 MS = 1_000_000

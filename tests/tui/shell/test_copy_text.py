@@ -59,6 +59,6 @@ def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None
 
 def test_incident_screens_copy_a_setting_a_comparison_and_a_spec() -> None:
     view = incidents_at()
-    assert format_focused_pane("toggles", view, RUN) == "fencing=off"
+    assert format_focused_pane("incident_settings", view, RUN) == "fencing=off"
     assert "charges" in format_focused_pane("differences", view, RUN)
     assert view.incident.title in format_focused_pane("incidents", view, replace(RUN, screen="incidents"))

@@ -11,9 +11,9 @@ from scenarios.catalog import find_entry
 from tests.tui.builders import MODES, ui_state
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger.state import DebuggerState
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.reducer import reconcile_selection
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.status import status_rows
 from tui.modes.lab.state import LabState

@@ -1,7 +1,6 @@
 """Replays two recorded runs of an incident in `faultline demo`, as if they were live.
 
-The two runs are the *sides*: "broken" shows the failure, and "canonical" has the fix. The demo is a series of steps
-that the presenter advances through, and each side starts when the presenter reaches the step that shows it.
+The presenter advances through the demo step by step. The broken and the fixed run each start at the step that shows it.
 
 Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. The screens must still
 label replayed runs as recorded, so playback removes them from `IncidentView.session_run_dirs`, the set of live runs.
@@ -20,7 +19,8 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.view import SIDES, IncidentView, with_differences
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView, with_differences
 
 if TYPE_CHECKING:
     from scenarios.watch.playback import Playback
@@ -37,49 +37,49 @@ class IncidentViewOwner(Protocol):
 
 
 class PairPlayback:
-    """Replays one pair of runs at a time. `play` loads the pair, and `start_side` starts each of its runs."""
+    """Replays one pair of runs at a time. `play` loads the pair, and `start_variant` starts each of its runs."""
 
     def __init__(self, view_owner: IncidentViewOwner) -> None:
         self._view_owner = view_owner
-        self._started = {side: asyncio.Event() for side in SIDES}
+        self._started = {variant: asyncio.Event() for variant in SIDES}
         self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
         self._is_frozen = False
 
-    def start_side(self, side: str) -> None:
+    def start_variant(self, variant: str) -> None:
         """Start replaying one run, now or as soon as `play` has loaded it."""
-        self._started[side].set()
+        self._started[variant].set()
 
     def set_frozen(self, *, frozen: bool) -> None:
         """Freeze or resume playback."""
         self._is_frozen = frozen
 
     def stop(self) -> None:
-        """Cancel the playback, and reset both sides to not started."""
+        """Cancel the playback, and reset both variants to not started."""
         self._is_frozen = False
-        self._started = {side: asyncio.Event() for side in SIDES}
+        self._started = {variant: asyncio.Event() for variant in SIDES}
         if self._cancel_scope is not None:
             self._cancel_scope.reschedule(asyncio.get_running_loop().time())
 
     async def play(
-        self, slug: str, run_dirs: tuple[Path, Path], completed_sides: Collection[str] = (), time_scale: float = 1.0
+        self, slug: str, run_dirs: tuple[Path, Path], completed_variants: Collection[str] = (), time_scale: float = 1.0
     ) -> None:
         """Replay the broken and the fixed run in `run_dirs`, and return when they finish or `stop` is called.
 
         Args:
             slug: The name of the incident.
-            completed_sides: The sides that the presenter has already passed. They appear complete immediately.
+            completed_variants: The variants that the presenter has already passed. They appear complete immediately.
             time_scale: How much to slow the playback: 1 is the incident's normal speed, and 2 takes twice as long. This
                 is independent of how fast the runs were when they were recorded.
         """
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(None) as self._cancel_scope:
-                    await self._play(slug, run_dirs, completed_sides, time_scale)
+                    await self._play(slug, run_dirs, completed_variants, time_scale)
         finally:
             self._cancel_scope = None
 
     async def _play(
-        self, slug: str, run_dirs: tuple[Path, Path], completed_sides: Collection[str], time_scale: float
+        self, slug: str, run_dirs: tuple[Path, Path], completed_variants: Collection[str], time_scale: float
     ) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load_incident
@@ -89,32 +89,34 @@ class PairPlayback:
 
         spec = load_incident(slug).spec
         playbacks = {
-            side: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
-            for side, run_dir in zip(SIDES, run_dirs, strict=True)
+            variant: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
+            for variant, run_dir in zip(SIDES, run_dirs, strict=True)
         }
         runs = {
-            side: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
-            for side, playback in playbacks.items()
+            variant: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
+            for variant, playback in playbacks.items()
         }
         session_dirs = self._view_owner.view.session_run_dirs - {str(run_dir) for run_dir in run_dirs}
-        waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
+        waiting = {variant: replace(run, phase="waiting") for variant, run in runs.items()}
         self._view_owner.publish(
             with_differences(
                 replace(
-                    self._view_owner.view, runs=waiting, session_run_dirs=session_dirs, overrides={}, manual_sides=()
+                    self._view_owner.view, runs=waiting, session_run_dirs=session_dirs, overrides={}, manual_variants=()
                 )
             )
         )
         async with asyncio.TaskGroup() as tasks:
-            for side in SIDES:
+            for variant in SIDES:
                 tasks.create_task(
-                    self._play_side(side, playbacks[side], runs[side], 0.0 if side in completed_sides else time_scale)
+                    self._play_variant(
+                        variant, playbacks[variant], runs[variant], 0.0 if variant in completed_variants else time_scale
+                    )
                 )
 
-    async def _play_side(self, side: str, playback: Playback, run: RunView, time_scale: float) -> None:
-        """Replay one run once its side is started, or all at once if `time_scale` is 0."""
+    async def _play_variant(self, variant: str, playback: Playback, run: RunView, time_scale: float) -> None:
+        """Replay one run once its variant is started, or all at once if `time_scale` is 0."""
         if time_scale:
-            await self._started[side].wait()
+            await self._started[variant].wait()
         from scenarios.watch.reducer import apply_updates
 
         elapsed_s = 0.0
@@ -131,6 +133,8 @@ class PairPlayback:
             view = self._view_owner.view
             # Any nonzero freeze duration makes the screen show the run as frozen.
             self._view_owner.publish(
-                with_differences(replace(view, runs={**view.runs, side: replace(run, frozen_ns=int(self._is_frozen))}))
+                with_differences(
+                    replace(view, runs={**view.runs, variant: replace(run, frozen_ns=int(self._is_frozen))})
+                )
             )
             await asyncio.sleep(FRAME_INTERVAL_S)

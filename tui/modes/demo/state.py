@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from tui.modes.incidents.variants import BROKEN, FIXED
 from tui.state import ModeState
 
 
@@ -13,7 +14,7 @@ class DemoState(ModeState, frozen=True):
     Attributes:
         slugs: The names of the incidents on the agenda, in order.
         agenda_index: The position of the current incident in `slugs`.
-        step: The current step, one of `STEPS`. "remedies" shows the possible fixes, and "canonical" the fixed run.
+        step: The current step, one of `STEPS`. "remedies" shows the possible fixes.
         incident_duration_s: The time planned for each incident.
         remaining_s: The time left for this incident; negative when it overruns.
         quit_pending: Whether `q` has been pressed once, so that the next `q` quits.
@@ -25,7 +26,7 @@ class DemoState(ModeState, frozen=True):
         is_discarding_runs: Whether the displayed runs are being stopped to make way for new ones.
     """
 
-    STEPS: ClassVar = ("question", "broken", "remedies", "canonical", "lesson")
+    STEPS: ClassVar = ("question", BROKEN, "remedies", FIXED, "lesson")
 
     slugs: tuple[str, ...] = ()
     agenda_index: int = 0
@@ -39,6 +40,11 @@ class DemoState(ModeState, frozen=True):
     recorded_only: bool = False
     is_frozen: bool = False
     is_discarding_runs: bool = False
+
+    @property
+    def reached_variants(self) -> list[str]:
+        """The variants whose run step the presenter has reached. During the fixes step, that is the broken one."""
+        return [step for step in self.STEPS[: self.STEPS.index(self.step) + 1] if step in (BROKEN, FIXED)]
 
     @property
     def slug(self) -> str:

@@ -1,8 +1,7 @@
 """Tab completion and previews for the `:` prompt of an incident run, which takes commands such as `pause w1 2s`.
 
-The functions take the `text` typed so far, and the `side` whose run will receive the command: "broken", or "canonical"
-for the fixed variant. The preview is the help that appears below the prompt while the user types. A *live setting* is
-one that can be changed during a run.
+The functions take the `text` typed so far, and the `variant` whose run will receive the command. The preview is the
+help that appears below the prompt while the user types. A *live setting* is one that can be changed during a run.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ PREVIEW_ROWS = 2
 PREVIEW_WIDTH = 79
 
 
-def command_dialect(view: IncidentView, side: str) -> Dialect:
+def command_dialect(view: IncidentView, variant: str) -> Dialect:
     """Return the names that the command parser accepts for a run: processes, live settings, failpoints and editors.
 
     A failpoint is a named place in a process's code at which the `arm` command can trigger a fault. Editors are the
@@ -32,18 +31,18 @@ def command_dialect(view: IncidentView, side: str) -> Dialect:
     """
     live_settings = {setting.name: setting.values for setting in view.settings if setting.is_live}
     return incident_dialect(
-        view.process_names(side), live_settings, _failpoint_names(view, side), view.editor_names(side)
+        view.process_names(variant), live_settings, _failpoint_names(view, variant), view.editor_names(variant)
     )
 
 
-def preview_command(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
+def preview_command(view: IncidentView, variant: str, text: str) -> tuple[PreviewLine, ...]:
     """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
-    next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in complete_command(view, side, text)]
+    next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in complete_command(view, variant, text)]
     lines = ["  ".join(next_words)] if next_words else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
     if " " in text.strip():
         try:
-            effect = parse(text, command_dialect(view, side)).predicted_effect()
+            effect = parse(text, command_dialect(view, variant)).predicted_effect()
             lines = [effect, *lines] if effect else lines
         except UsageError as error:
             return (*hints(*lines[: bool(next_words)]), PreviewLine(str(error), "warning"))
@@ -54,7 +53,7 @@ def preview_command(view: IncidentView, side: str, text: str) -> tuple[PreviewLi
     return hints(*lines)
 
 
-def complete_command(view: IncidentView, side: str, text: str) -> list[str]:
+def complete_command(view: IncidentView, variant: str, text: str) -> list[str]:
     """Return the completions of `text`, each as a full command line."""
     stem, _, partial = text.rpartition(" ")
     words = stem.split()
@@ -67,25 +66,25 @@ def complete_command(view: IncidentView, side: str, text: str) -> list[str]:
         else:
             candidates = named_setting.values if named_setting is not None else ()
     elif words[0] == "arm":
-        candidates = (_failpoint_names(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
+        candidates = (_failpoint_names(view, variant), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
-        candidates = view.editor_names(side) if len(words) == 1 else ()
+        candidates = view.editor_names(variant) if len(words) == 1 else ()
     elif words[0] in RUN_BY_NAME:
-        candidates = _complete_response_fault(view, side, words)
+        candidates = _complete_response_fault(view, variant, words)
     else:
-        candidates = view.process_names(side)
+        candidates = view.process_names(variant)
     prefix = f"{stem} " if stem else ""
     return [prefix + word for word in candidates if word.startswith(partial) and word != partial]
 
 
-def _complete_response_fault(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
+def _complete_response_fault(view: IncidentView, variant: str, words: list[str]) -> tuple[str, ...]:
     """Return the candidates for the word after `words` in `drop-response A > B` or `hold-response A > B 800ms`.
 
     These faults drop or delay RPC responses. They need an RPC proxy on the link, so only the ends of proxied links are
     offered.
     """
-    description = _run_description(view, side)
-    run = view.runs.get(side)
+    description = _run_description(view, variant)
+    run = view.runs.get(variant)
     names = {member.name for member in description.processes} if description is not None else set()
     links = (
         [process.link_ends for process in run.processes.values() if set(process.link_ends) <= names]
@@ -103,11 +102,11 @@ def _complete_response_fault(view: IncidentView, side: str, words: list[str]) ->
     return ("800ms",) if words[0] == "hold-response" and len(words) == 4 else ()
 
 
-def _failpoint_names(view: IncidentView, side: str) -> tuple[str, ...]:
-    description = _run_description(view, side)
+def _failpoint_names(view: IncidentView, variant: str) -> tuple[str, ...]:
+    description = _run_description(view, variant)
     return description.failpoints if description is not None else ()
 
 
-def _run_description(view: IncidentView, side: str) -> RunDescription | None:
-    run = view.runs.get(side)
+def _run_description(view: IncidentView, variant: str) -> RunDescription | None:
+    run = view.runs.get(variant)
     return run.description if run is not None else None

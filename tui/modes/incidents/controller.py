@@ -1,10 +1,7 @@
 """Handles the keys and commands of the two incident screens: the catalog of incidents, and the run screen.
 
-Terms:
-- A *slug* is an incident's name.
-- A *side* is a variant of the selected incident: "broken", or "canonical" for the fixed one.
-- A *run* is one execution of a side. `IncidentRuns` starts runs and loads stored ones.
-- A *manual run* stops before each planned fault, and asks the user which fault to inject, if any.
+The run screen shows one run of each variant of the selected incident, broken and fixed. Commands go to the run of the
+selected variant.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -24,24 +21,25 @@ from scenarios.records.outcome import variant_name
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents import commands
 from tui.modes.incidents.copy_text import format_focused_pane
-from tui.modes.incidents.reducer import SelectionChanged, apply_view_change, reconcile_selection
+from tui.modes.incidents.editor_prompt import EDITOR_PROMPT_KIND, EditorPrompt
+from tui.modes.incidents.reducer import SelectionChanged, VariantChosen, apply_view_change, reconcile_selection
 from tui.modes.incidents.search import SEARCH_PROMPT_KIND, IncidentSearch
-from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.setting_values import value_cycle
+from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
-from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
+from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
 from tui.shell.prompts import CommandLine, PausePrompt
-from tui.state import HOME_SCREEN, Prompt, StatusText, UiState, hints
+from tui.state import HOME_SCREEN, StatusText, UiState
 
 if TYPE_CHECKING:
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
 TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when the pane is zoomed (maximized)
-EDITOR_PROMPT_KIND = "write:"  # identifies the prompt for typing into a collaborative editor
-EDITOR_PROMPT_HINT = "Press space or enter to send each word, or esc to stop typing."
 
 
 class IncidentController(Controller):
@@ -64,16 +62,17 @@ class IncidentController(Controller):
             run_command=self.send_command,
         )
         self._search = IncidentSearch(store, self._select_incident)
+        self._editor_prompt = EditorPrompt(store, dashboard, self.send_command)
         self.prompts = {
             SEARCH_PROMPT_KIND: self._search.handle_key,
             "run-pause": self._pause_prompt.handle_key,
             "run:": self._command_line.handle_key,
-            EDITOR_PROMPT_KIND: self._handle_editor_key,
+            EDITOR_PROMPT_KIND: self._editor_prompt.handle_key,
         }
 
     @cached_property
     def runs(self) -> IncidentRuns:
-        """The manager of the runs. It is created on first use, because importing it would slow down startup."""
+        """Loads and runs incidents. It is created on first use, because importing it would slow down startup."""
         from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
         return IncidentRuns(
@@ -145,7 +144,7 @@ class IncidentController(Controller):
     # ---- navigation -------------------------------------------------------------------------------------------------
 
     def enter(self) -> None:
-        """Switch to this mode and show the catalog, or the run screen if a manual run is waiting for the user."""
+        """Switch to this mode and show the catalog, or the run screen if a run is waiting for the user."""
         running = self._view.running_view
         if self._store.ui.screen not in SCREENS:
             self._store.set_ui_fields(status=StatusText())  # the last action belongs to the previous mode
@@ -159,7 +158,7 @@ class IncidentController(Controller):
         self._show_screen("incidents")
         self._dashboard.run_in_background(self._load_catalog(), "list")
 
-    def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
+    def watch(self, variant: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
         """Start one run immediately, for `run --watch`.
 
         `settings` are given as NAME=VALUE. `without` names the parts to leave out: "faults", "workload" or both.
@@ -171,20 +170,20 @@ class IncidentController(Controller):
             await self._load_catalog()
             for assignment in settings:
                 name, _, value = assignment.partition("=")
-                self.runs.override_setting(slug, side, name, value)
-            await self.runs.run(slug, (side,), without=without)
+                self.runs.override_setting(slug, variant, name, value)
+            await self.runs.run(slug, (variant,), without=without)
 
         self._dashboard.run_in_background(begin(), "watch")
 
     def open_finished_run(self, run_dir: Path) -> None:
-        """Open a finished run from its directory."""
+        """Show a stored run from its directory."""
 
         async def open_run() -> None:
             await self.runs.load_catalog()
-            await self.runs.open_finished_run(run_dir)
+            await self.runs.show_run_dir_with_counterpart(run_dir)
             self._store.dispatch(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
-            self._store.dispatch(SelectionChanged("side", first if self._view.differences is None else SIDES[0]))
+            self._store.dispatch(VariantChosen(first if self._view.differences is None else SIDES[0]))
 
         self._dashboard.run_in_background(open_run(), "visit")
 
@@ -226,12 +225,12 @@ class IncidentController(Controller):
             if self._dashboard.focused_pane() == "incident_details":
                 self._store.dispatch(r.Scrolled(by))
             else:
-                self._move_selection("slug", tuple(entry.slug for entry in view.catalog), by)
+                self._step_through("slug", tuple(entry.slug for entry in view.catalog), by)
                 self._load_selected_incident()
-        elif self._scroll_table(by):
+        elif self._scroll_table_down(by):
             return
-        elif self._dashboard.focused_pane() == "toggles":
-            self._move_selection("setting", tuple(setting.name for setting in view.settings), by)
+        elif self._dashboard.focused_pane() == "incident_settings":
+            self._step_through("setting", tuple(setting.name for setting in view.settings), by)
         elif self._dashboard.focused_pane() == "incident_verdict":
             outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
@@ -239,22 +238,22 @@ class IncidentController(Controller):
                 SelectionChanged("violation_index", min(max(0, self._state.violation_index + by), max(0, count - 1)))
             )
         else:
-            self._move_selection("process", view.process_names(self._state.side), by)
+            self._step_through("process", view.process_names(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
-        """Scroll the catalog's details pane, or the run screen's zoomed table. Positive `lines` scrolls up."""
+        """Scroll the catalog's details pane, or the run screen's zoomed table."""
         if self._store.ui.screen == "run":
-            self._scroll_table(-lines)
+            self._scroll_table_down(-lines)
         else:
             self._store.dispatch(r.Scrolled(-lines))
 
     def jump_to_newest(self) -> None:
-        """Jump to the last row of a zoomed table, or else reset the scroll offset."""
-        if not self._scroll_table(r.SCROLL_MAX):
+        """Handle the end key. In a zoomed table, it jumps to the last row."""
+        if not self._scroll_table_down(r.SCROLL_MAX):
             super().jump_to_newest()
 
-    def _scroll_table(self, by: int) -> bool:
-        """Scroll a zoomed table down by `by` rows. Return False if the focused pane has no rows to scroll to."""
+    def _scroll_table_down(self, row_count: int) -> bool:
+        """Scroll a zoomed table. Return False if the focused pane has no rows to scroll to."""
         ui = self._store.ui
         name = self._dashboard.focused_pane()
         if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.row_panes(name)):
@@ -262,16 +261,16 @@ class IncidentController(Controller):
         # Imported on first use, because importing the panes would slow down startup.
         from tui.modes.incidents.panes import broken, differences, fixed, scrolling
 
-        rows = {"broken": broken.rows, "canonical": fixed.rows, "differences": differences.rows}[name]
+        rows = {BROKEN: broken.rows, FIXED: fixed.rows, "differences": differences.rows}[name]
         last = scrolling.find_last_offset(
             lambda at: rows(self._view, at, sizes[0].content_width, sizes[0].content_height), ui
         )
-        offset = min(max(0, min(ui.scroll, last) + by), last)
+        offset = min(max(0, min(ui.scroll, last) + row_count), last)
         self._store.dispatch(r.Scrolled(offset - ui.scroll))
         return last > 0
 
     def move_focus(self, by: int) -> None:
-        """Move the focus by `by` panes. The run screen has one pane per side; skip the unselected side's pane."""
+        """Move the focus by `by` panes. The run screen has one pane per variant; skip the unselected variant's pane."""
         count = self._dashboard.pane_count()
         index = self._store.ui.pane
         for _ in range(count):
@@ -294,7 +293,7 @@ class IncidentController(Controller):
             self._store.set_ui_fields(status=StatusText())
         self._dashboard.run_in_background(self.runs.load_stored_runs(self._state.slug), "look")
 
-    def _move_selection(self, field: str, choices: tuple[str, ...], offset: int) -> None:
+    def _step_through(self, field: str, choices: tuple[str, ...], offset: int) -> None:
         """Move the selection that the `IncidentState` attribute `field` holds by `offset` places within `choices`."""
         current = getattr(self._state, field)
         if choices:
@@ -309,39 +308,39 @@ class IncidentController(Controller):
     def _action_handlers(self) -> dict[str, Callable[[], None]]:
         return {
             "incidents": self.enter,
-            "open": self._open_selection,
+            "open": self._open_selected_incident,
             "find-incident": self._search.open,
-            "run-broken": partial(self.run, ("broken",)),
-            "run-fixed": partial(self.run, ("canonical",)),
-            "run-both": partial(self.run, SIDES),
-            "run-first": partial(self.run, SIDES),
-            "run-manual": partial(self.run, ("broken",), manual=True),
+            "run-broken": partial(self.start_runs, (BROKEN,)),
+            "run-fixed": partial(self.start_runs, (FIXED,)),
+            "run-both": partial(self.start_runs, SIDES),
+            "run-first": partial(self.start_runs, SIDES),
+            "run-manual": partial(self.start_runs, (BROKEN,), manual=True),
             "stop-run": self._stop_runs,
-            "side-broken": partial(self._store.dispatch, SelectionChanged("side", "broken")),
-            "side-fixed": partial(self._store.dispatch, SelectionChanged("side", "canonical")),
+            "side-broken": partial(self._store.dispatch, VariantChosen(BROKEN)),
+            "side-fixed": partial(self._store.dispatch, VariantChosen(FIXED)),
             "change-setting": self._cycle_setting,
-            "records": self._drill_down,
+            "records": self._show_details,
             "inject-fault": partial(self._answer_fault_prompt, AS_PLANNED, "inject fault"),
             "skip-fault": partial(self._answer_fault_prompt, NO_FAULT, "skip fault"),
             "act-pause": lambda: self._pause_prompt.open(self._state.process),
             "act-crash": partial(self._send_process_command, "crash"),
             "act-restart": partial(self._send_process_command, "restart"),
             "act-heal": partial(self._send_process_command, "heal"),
-            "write": self._open_editor_prompt,
+            "write": self._editor_prompt.open,
             "act-command": self._command_line.open,
         }
 
-    def _open_selection(self) -> None:
+    def _open_selected_incident(self) -> None:
         """Show the run screen for the incident that is selected in the catalog."""
         self._show_screen("run")
         if self._view.differences is not None:
-            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=COMPARISON_PANE))
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=DIFFERENCES_PANE))
         self._load_selected_incident()
 
-    def _drill_down(self) -> None:
+    def _show_details(self) -> None:
         """Show more detail for the focused pane.
 
-        From the pane that compares the two runs, focus the selected side's pane. From any other pane, open the raw
+        From the pane that compares the two runs, focus the selected variant's pane. From any other pane, open the raw
         records of the selected violation.
         """
         if self._dashboard.focused_pane() == "differences":
@@ -355,13 +354,13 @@ class IncidentController(Controller):
         """Return the raw records behind the selected violation."""
         return self.runs.violation_records(self._state.side, self._state.violation_index)
 
-    def run(self, sides: tuple[str, ...], *, manual: bool = False) -> None:
-        """Show the run screen and start the given sides. In a `manual` run, the user chooses the faults."""
-        side = self._state.side if self._state.side in sides else sides[0]
+    def start_runs(self, variants: tuple[str, ...], *, manual: bool = False) -> None:
+        """Show the run screen and start the given variants. A `manual` run asks before each fault."""
+        variant = self._state.side if self._state.side in variants else variants[0]
         self._show_screen("run")
-        self._store.dispatch(SelectionChanged("side", side))
+        self._store.dispatch(VariantChosen(variant))
         self._store.set_ui_fields(status=StatusText())  # "for the next run" no longer applies
-        self._dashboard.run_in_background(self.runs.run(self._state.slug, sides, manual=manual), "run")
+        self._dashboard.run_in_background(self.runs.run(self._state.slug, variants, manual=manual), "run")
 
     def _stop_runs(self) -> None:
         """Stop the runs of the selected incident."""
@@ -385,7 +384,7 @@ class IncidentController(Controller):
                 f"{setting.name} cannot change during a run: change it after the run ends", bad=True
             )
             return
-        values = view.next_values(setting, self._state.side)
+        values = value_cycle(view, setting, self._state.side)
         if view.accepts_commands(self._state.side):
             self.send_command(f"set {setting.name} {values[0]}")
         else:
@@ -405,14 +404,14 @@ class IncidentController(Controller):
             self._dashboard.show_toast(first_error, bad=True)
 
     def _set_for_next_run(self, name: str, value: str) -> None:
-        side = self._state.side
-        self.runs.override_setting(self._state.slug, side, name, value)
+        variant = self._state.side
+        self.runs.override_setting(self._state.slug, variant, name, value)
         self._store.set_ui_fields(
-            status=StatusText(f"the next {variant_name(side)} run will use {name}={value}", f"{name}={value}")
+            status=StatusText(f"the next {variant_name(variant)} run will use {name}={value}", f"{name}={value}")
         )
 
     def _answer_fault_prompt(self, answer: str, status_text: str) -> None:
-        """Send `answer` (inject or skip the fault) to a waiting manual run. Show `status_text` in the status line."""
+        """Send `answer` (inject or skip the fault) to the waiting run. Show `status_text` in the status line."""
         self.runs.send_command(self._state.slug, self._state.side, answer)
         self._store.set_ui_fields(status=StatusText(f"{status_text} ({variant_name(self._state.side)})", status_text))
 
@@ -437,23 +436,3 @@ class IncidentController(Controller):
             self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.side)})", text))
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
-
-    # ---- prompts ----------------------------------------------------------------------------------------------------
-
-    def _open_editor_prompt(self) -> None:
-        """Open a prompt for typing into an editor process of a collaborative editing incident, word by word."""
-        if name := self._state.editor:
-            self._store.dispatch(
-                r.PromptOpened(Prompt(EDITOR_PROMPT_KIND, f"{name} writes:", "", hints(EDITOR_PROMPT_HINT)))
-            )
-        else:
-            self._dashboard.show_toast("no editor is running", bad=True)
-
-    def _handle_editor_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key press in the editor prompt: space and enter send the typed word."""
-        if key not in ("space", "enter"):
-            self._store.dispatch(r.PromptKeyTyped(key, character))
-            return
-        if word := prompt.value.strip():
-            self.send_command(f"type {self._state.editor} {word}")
-        self._open_editor_prompt()

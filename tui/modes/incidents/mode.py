@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from tui.modes.incidents import keys
+from tui.modes.incidents.variants import BROKEN, FIXED
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -24,16 +25,16 @@ class IncidentsMode(Mode["IncidentController"]):
         "run": "tui.modes.incidents.screens.run:RunScreen",
     }
     overlays = {"records": "tui.modes.incidents.screens.records:RecordsScreen"}
-    animated_panes = frozenset({"incident_timeline", "broken", "canonical"})
+    animated_panes = frozenset({"incident_timeline", BROKEN, FIXED})
     panes = {
-        "broken": "tui.modes.incidents.panes.broken",
+        BROKEN: "tui.modes.incidents.panes.broken",
         "incidents": "tui.modes.incidents.panes.catalog",
         "incident_details": "tui.modes.incidents.panes.details",
         "differences": "tui.modes.incidents.panes.differences",
-        "canonical": "tui.modes.incidents.panes.fixed",
+        FIXED: "tui.modes.incidents.panes.fixed",
         "incident_narrator": "tui.modes.incidents.panes.narrator",
-        "incident_pulse": "tui.modes.incidents.panes.summary_bar",
-        "toggles": "tui.modes.incidents.panes.settings",
+        "incident_summary": "tui.modes.incidents.panes.summary_bar",
+        "incident_settings": "tui.modes.incidents.panes.settings",
         "incident_timeline": "tui.modes.incidents.panes.timeline",
         "incident_title": "tui.modes.incidents.panes.title",
         "incident_verdict": "tui.modes.incidents.panes.verdict",

@@ -1,19 +1,20 @@
 """Updates the user's selection on the incident screens, with pure functions.
 
-The *view* (`IncidentView`) holds an incident and its runs, and `IncidentState` holds what the user has selected in it.
-When the view changes, the selection is adjusted. For example, if the selected process no longer exists, another one is
-selected.
+`IncidentView` holds an incident and its runs, and `IncidentState` holds what the user has selected in it. When the view
+changes, the selection is adjusted. For example, if the selected process no longer exists, another one is selected.
 
-The run screen compares the broken incident with the fixed one, in two panes called *sides*. The sides are named
-"broken" and "canonical" (the fixed one). Focusing a side's pane selects that side.
+The run screen has one pane for the broken variant and one for the fixed variant. Focusing either selects its variant.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView, SettingInfo
+from tui.modes.incidents.details import SettingInfo
+from tui.modes.incidents.setting_values import displayed_values, value_cycle
+from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
+from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.shell.reducer import ModeChange
 from tui.state import UiState
 
@@ -25,19 +26,28 @@ class SelectionChanged(ModeChange, frozen=True):
     value: str | int
 
     def apply(self, ui: UiState) -> UiState:
-        ui = ui.changed(IncidentState, **{self.field: self.value})
-        if self.field == "side" and ui.screen == "run" and ui.pane <= len(SIDES):
-            # A side's pane has the focus, so move the focus to the pane of the newly selected side.
-            return replace(ui, pane=1 + SIDES.index(ui.of(IncidentState).side))
+        return ui.changed(IncidentState, **{self.field: self.value})
+
+
+class VariantChosen(ModeChange, frozen=True):
+    """Selects the broken or the fixed variant."""
+
+    variant: str
+
+    def apply(self, ui: UiState) -> UiState:
+        ui = ui.changed(IncidentState, side=self.variant)
+        if ui.screen == "run" and ui.pane <= len(SIDES):
+            # A variant's pane has the focus, so move the focus to the pane of the newly selected variant.
+            return replace(ui, pane=1 + SIDES.index(self.variant))
         return ui
 
 
 def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
     """Update the focus and the title bar after the view has changed from `old` to `new`."""
-    # When the comparison of the two runs becomes available, the focus moves to it from either side's pane.
+    # When the comparison of the two runs becomes available, the focus moves to it from either variant's pane.
     if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(SIDES):
-        # Fixes are tried on the broken side, whichever side ran last.
-        ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
+        # Fixes are tried on the broken variant, whichever variant ran last.
+        ui = replace(ui, pane=DIFFERENCES_PANE).changed(IncidentState, side=BROKEN)
     # While a run waits for the user to choose a fault, the title bar shows the incident's number as a badge.
     running = new.running_view
     waiting = (
@@ -54,35 +64,37 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
     Also update the `IncidentState` fields that are derived from `view`, such as whether a run is in progress.
     """
     state = ui.of(IncidentState)
-    # The first panes of the run screen show the sides.
-    side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
-    is_running = side in view.running_sides
-    offers = view.runs[side].pending_faults if is_running and side in view.runs else ()
-    processes = view.process_names(side)
+    # The first panes of the run screen show the variants.
+    variant = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
+    is_running = variant in view.running_sides
+    offers = view.runs[variant].pending_faults if is_running and variant in view.runs else ()
+    processes = view.process_names(variant)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
-    has_started = not is_running or side not in view.runs or view.runs[side].workload_start_ns > 0
+    has_started = not is_running or variant not in view.runs or view.runs[variant].workload_start_ns > 0
     process = state.process if state.process in processes or not processes else processes[0] if has_started else ""
     offer_target = offers[0].target if offers else ""
     if offer_target != state.prompt_target and offer_target in processes:
         process = offer_target
-    editors = view.editor_names(side) if is_running else ()
-    setting = _selected_setting(state, view, side, is_running=is_running)
+    editors = view.editor_names(variant) if is_running else ()
+    setting = _selected_setting(state, view, variant, is_running=is_running)
     return ui.changed(
         IncidentState,
-        side=side,
+        side=variant,
         process=process,
         setting=setting.name if setting is not None else "",
-        setting_key_labels=_setting_key_labels(setting, view, side, is_running=is_running),
+        setting_key_labels=_setting_key_labels(setting, view, variant, is_running=is_running),
         editor=process if process in editors else next(iter(editors), ""),
         settings_locked=not any(setting.is_live or not is_running for setting in view.settings),
         prompt_target=offer_target,
-        is_busy=bool(view.running_sides or view.queued_sides),
+        is_busy=bool(view.running_sides or view.queued_variants),
         has_no_runs=view.has_no_runs,
         has_no_faults=view.incident is not None and view.incident.implemented and not view.incident.fault_kinds,
     )
 
 
-def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
+def _selected_setting(
+    state: IncidentState, view: IncidentView, variant: str, *, is_running: bool
+) -> SettingInfo | None:
     """Return the setting to select, or None if the incident has no settings.
 
     The user's selection is normally kept. When a run starts, it can move to a setting that is changeable during the
@@ -93,12 +105,12 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     fix = (
         dict(assignment.split("=", 1) for assignment in view.incident.minimal_fix) if view.incident is not None else {}
     )
-    values = view.shown_values(side)
+    values = displayed_values(view, variant)
     missing = [name for name, value in fix.items() if values.get(name) != value]
     selected = next((setting for setting in view.settings if setting.name == state.setting), None)
     if selected is not None:
         not_live = run_starts and not selected.is_live and any(setting.is_live for setting in view.settings)
-        modified = values.get(selected.name) != selected.default_value(side)
+        modified = values.get(selected.name) != selected.default_value(variant)
         # Give up the selection if a run starts and only other settings can change during it. Also give it up if a run
         # ends and either used the setting's default value, or lacked part of the minimal fix to which the setting
         # belongs.
@@ -120,7 +132,7 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
 
 
 def _setting_key_labels(
-    setting: SettingInfo | None, view: IncidentView, side: str, *, is_running: bool
+    setting: SettingInfo | None, view: IncidentView, variant: str, *, is_running: bool
 ) -> tuple[str, ...]:
     """Return the footer labels of the `t` key, which changes the selected setting, from longest to shortest.
 
@@ -128,5 +140,5 @@ def _setting_key_labels(
     """
     if setting is None or (is_running and not setting.is_live):
         return ()
-    value = view.next_values(setting, side)[0]
+    value = value_cycle(view, setting, variant)[0]
     return f"{setting.name} → {value}", f"→ {value}", setting.name

@@ -7,8 +7,9 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from scenarios.records.outcome import format_incident_number
+from tui.modes.incidents.details import CatalogEntry
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import CatalogEntry, IncidentView
+from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints

@@ -6,7 +6,12 @@ before each of the incident's faults, and the user chooses what to inject.
 
 from __future__ import annotations
 
+from tui.modes.incidents.variants import BROKEN
 from tui.state import ModeState
+
+# Values of `UiState.pane` on the run screen. Panes 1 and 2 show the broken and the fixed run.
+TIMELINE_PANE = 3
+DIFFERENCES_PANE = 6
 
 
 class IncidentState(ModeState, frozen=True):
@@ -14,7 +19,7 @@ class IncidentState(ModeState, frozen=True):
 
     Attributes:
         slug: The name of the selected incident.
-        side: The selected variant: "broken", or "canonical" for the fixed one.
+        variant: The selected variant.
         process: The selected process of that variant's run.
         setting: The name of the selected setting.
         violation_index: The index of the selected violation.
@@ -29,7 +34,7 @@ class IncidentState(ModeState, frozen=True):
     """
 
     slug: str = ""
-    side: str = "broken"
+    side: str = BROKEN
     process: str = ""
     setting: str = ""
     violation_index: int = 0

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
-from tui.modes.incidents.panes.run_status import describe_run_state_briefly
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.panes.run_status import abbreviate_run_state
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 
 
 def describe_interrupted_runs(view: IncidentView) -> str:
@@ -12,9 +13,9 @@ def describe_interrupted_runs(view: IncidentView) -> str:
     running = view.running_view
     if running is None or running.is_shutting_down:
         return ""
-    sides = (*running.running_sides, *running.queued_sides)
-    subject = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
-    remaining_s = sum(map(running.remaining_s, running.queued_sides)) + max(
+    variants = (*running.running_sides, *running.queued_variants)
+    subject = "Both runs" if len(variants) > 1 else f"The {variant_name(variants[0])} run"
+    remaining_s = sum(map(running.remaining_s, running.queued_variants)) + max(
         map(running.remaining_s, running.running_sides), default=0
     )
     remaining = f" ({remaining_s:.0f} s remaining)" if remaining_s >= 1 else ""
@@ -24,8 +25,8 @@ def describe_interrupted_runs(view: IncidentView) -> str:
 def summarize_verdicts(view: IncidentView) -> str:
     """Return the incident's number and verdicts, such as "03 FAIL 10, PASS", or "" if there are none."""
     results = [
-        describe_run_state_briefly(view, side)[0]
-        for side in SIDES
-        if side in view.runs and view.runs[side].outcome is not None
+        abbreviate_run_state(view, variant)[0]
+        for variant in SIDES
+        if variant in view.runs and view.runs[variant].outcome is not None
     ]
     return f"{view.incident.short_name} {', '.join(results)}" if view.incident is not None and results else ""

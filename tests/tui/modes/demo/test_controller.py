@@ -15,10 +15,10 @@ from scenarios.spec.questions import letter_of
 from tests.tui.builders import MODES, build_context, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text
-from tui.modes.demo.controller import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
+from tui.modes.demo.watchdog import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
 from tui.shell.keyboard import Keyboard
@@ -33,7 +33,7 @@ class FakePlayback:
     def __init__(self, asked: list[str]) -> None:
         self._log = asked
 
-    def start_side(self, side: str) -> None:
+    def start_variant(self, side: str) -> None:
         pass
 
     def stop(self) -> None:
@@ -61,7 +61,7 @@ class Stage:
         context = build_context(self.store, self)
         context.controller(IncidentsMode).runs = self
         self.keys = context.controller(DemoMode)
-        self.keys._playback = FakePlayback(self.asked)  # type: ignore[assignment]
+        self.keys._switcher._playback = FakePlayback(self.asked)  # type: ignore[assignment]
         self.keyboard = Keyboard(context)
 
     async def press(self, *keys: str) -> DemoState:
@@ -88,7 +88,7 @@ class Stage:
         self._over.clear()
         await self._over.wait()
 
-    async def find_recorded_pair(self, slug: str) -> tuple[Path, ...]:
+    async def find_stored_pair(self, slug: str) -> tuple[Path, ...]:
         if not self.kept:
             raise UsageError("none is kept")
         return self.kept

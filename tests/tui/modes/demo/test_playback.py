@@ -45,11 +45,11 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
     await front.until_told()
     assert {run.phase for run in front.view.runs.values()} == {"waiting"}
     assert not any(run.workload_start_ns for run in front.view.runs.values())
-    playback.start_side("broken")
+    playback.start_variant("broken")
     while front.view.runs["broken"].outcome is None:
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"
-    playback.start_side("canonical")
+    playback.start_variant("canonical")
     await playing
     assert [run.outcome.verdict for run in front.view.runs.values() if run.outcome is not None] == ["FAIL", "PASS"]
     assert front.view.differences is not None
@@ -59,7 +59,7 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
 
 async def test_presented_side_is_complete_immediately(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, completed_sides=("broken",)))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, completed_variants=("broken",)))
     while not any(run.outcome for run in front.view.runs.values()):
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"
@@ -70,7 +70,7 @@ async def test_presented_side_is_complete_immediately(front: Front) -> None:
 async def test_paused_playback_resumes_at_the_same_position(front: Front) -> None:
     playback = PairPlayback(front)
     playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, time_scale=FAST))
-    playback.start_side("broken")
+    playback.start_variant("broken")
     while not (front.view.runs and front.view.runs["broken"].workload_start_ns):
         await front.until_told()
     playback.set_frozen(frozen=True)

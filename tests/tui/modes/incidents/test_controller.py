@@ -19,12 +19,13 @@ from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
 from tui.modes.incidents import commands
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action
 from tui.shell.footer import prompt_rows
@@ -55,7 +56,7 @@ class FakeRuns:
     async def load_stored_runs(self, slug: str) -> None:
         """Do nothing: there are no stored runs."""
 
-    async def open_finished_run(self, run_dir: Path) -> None:
+    async def show_run_dir_with_counterpart(self, run_dir: Path) -> None:
         self.asked.append(("open", run_dir.name))
 
     async def run(
@@ -205,7 +206,7 @@ def test_tab_skips_the_unselected_run_panel() -> None:
     bench = Bench()
     assert [bench.press("tab").focused_pane() for _ in range(4)] == [
         "incident_timeline",
-        "toggles",
+        "incident_settings",
         "incident_verdict",
         "broken",
     ]
@@ -213,7 +214,7 @@ def test_tab_skips_the_unselected_run_panel() -> None:
     assert (bench.ui.of(IncidentState).side, bench.focused_pane()) == ("canonical", "canonical")
     assert [bench.press("shift+tab").focused_pane() for _ in range(4)] == [
         "incident_verdict",
-        "toggles",
+        "incident_settings",
         "incident_timeline",
         "canonical",
     ]

@@ -12,6 +12,7 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import Bench
 from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened
 from tui.modes.incidents import runs as runs_module
+from tui.modes.incidents.setting_values import editable_values
 
 
 async def test_run_requested_after_the_verdict_waits_for_shutdown(
@@ -38,8 +39,8 @@ def test_setting_changed_after_the_verdict_applies_to_the_next_run() -> None:
     over = incidents_at()
     leaving = replace(over, running_sides=("broken",), overrides={"broken": {"fencing": "on"}})
     assert leaving.is_shutting_down
-    assert leaving.current_values("broken")["fencing"] == "on"
-    assert not replace(leaving, queued_sides=("canonical",)).is_shutting_down
+    assert editable_values(leaving, "broken")["fencing"] == "on"
+    assert not replace(leaving, queued_variants=("canonical",)).is_shutting_down
     assert incidents_at(1.0).accepts_commands("broken")
     assert Bench(replace(over, running_sides=("broken",))).press("t").incident_runs.asked == [
         ("choose", "broken", "fencing", "on")

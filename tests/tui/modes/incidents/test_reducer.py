@@ -20,7 +20,7 @@ def test_queued_run_selects_a_live_setting() -> None:
     ui = reconcile_selection(ui_state(screen="run", slug=card.slug), over)
     assert ui.of(IncidentState).setting == cold_first[0].name
     assert not cold_first[0].is_live
-    for now in (replace(over, queued_sides=("broken",)), replace(over, running_sides=("broken",))):
+    for now in (replace(over, queued_variants=("broken",)), replace(over, running_sides=("broken",))):
         ui = reconcile_selection(ui, now)
     assert ui.of(IncidentState).setting_key_labels == ("fencing → on", "→ on", "fencing")
 

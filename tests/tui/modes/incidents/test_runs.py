@@ -18,7 +18,9 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
-from tui.modes.incidents.runs import STOPPED_EARLY_REASON, IncidentRuns, RunDefaults, build_incident_details
+from tui.modes.incidents.loading import build_incident_details
+from tui.modes.incidents.runs import STOPPED_EARLY_REASON, IncidentRuns, RunDefaults
+from tui.modes.incidents.setting_values import editable_values
 from tui.modes.incidents.view import IncidentView
 
 SLUG = "stale-lock-holder"
@@ -88,7 +90,7 @@ async def test_command_without_a_run_is_rejected(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     with pytest.raises(UsageError, match="no broken run is in progress"):
         harness.incident_runs.send_command(SLUG, "broken", "pause w1")
-    harness.incident_runs.view = replace(harness.incident_runs.view, queued_sides=("broken",))
+    harness.incident_runs.view = replace(harness.incident_runs.view, queued_variants=("broken",))
     with pytest.raises(UsageError, match="the broken run is still starting"):
         harness.incident_runs.send_command(SLUG, "broken", "pause w1")
 
@@ -96,7 +98,7 @@ async def test_command_without_a_run_is_rejected(tmp_path: Path) -> None:
 async def test_invalid_setting_is_rejected(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     harness.incident_runs.override_setting(SLUG, "broken", "ttl_ms", "500")
-    assert harness.incident_runs.view.current_values("broken")["ttl_ms"] == "500"
+    assert editable_values(harness.incident_runs.view, "broken")["ttl_ms"] == "500"
     with pytest.raises(UsageError, match="expected one of"):
         harness.incident_runs.override_setting(SLUG, "broken", "ttl_ms", "1")
     assert harness.incident_runs.view.overrides == {"broken": {"ttl_ms": "500"}}
@@ -317,7 +319,7 @@ async def test_timing_sensitive_variants_run_sequentially(
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken", "canonical"))
     assert {view.running_sides for view in harness.views} == {(), ("broken",), ("canonical",)}
-    assert any(view.running_sides == ("broken",) and view.queued_sides == ("canonical",) for view in harness.views)
+    assert any(view.running_sides == ("broken",) and view.queued_variants == ("canonical",) for view in harness.views)
     if runner == "real":
         outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
         assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
@@ -339,7 +341,7 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
     assert ("fencing set to on", False) in harness.said
     assert harness.run("broken").outcome is None
     assert harness.run("broken").lost_reason == "stopped before completion"
-    assert harness.incident_runs.view.current_values("broken")["fencing"] == "off"  # for the next run
+    assert editable_values(harness.incident_runs.view, "broken")["fencing"] == "off"  # for the next run
 
 
 @pytest.mark.processes

@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at
+from tui.modes.incidents.next_run import are_overrides_used_up, partial_fix_to_keep, seed_to_reuse
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
-from tui.modes.incidents.view import IncidentView
 
 
 def test_run_with_skipped_faults_is_not_compared_with_a_faulted_run() -> None:
@@ -23,11 +23,11 @@ def test_setting_counts_as_tried_once_its_run_ends() -> None:
     over = incidents_at()
     toggles = over.runs["broken"].settings | {"fencing": "on"}
     chosen = replace(over, overrides={"broken": {"fencing": "on"}})
-    assert not chosen.overrides_were_run("broken")
-    assert replace(
-        chosen, runs={**over.runs, "broken": replace(over.runs["broken"], settings=toggles)}
-    ).overrides_were_run("broken")
-    assert not over.overrides_were_run("broken")
+    assert not are_overrides_used_up(chosen, "broken")
+    assert are_overrides_used_up(
+        replace(chosen, runs={**over.runs, "broken": replace(over.runs["broken"], settings=toggles)}), "broken"
+    )
+    assert not are_overrides_used_up(over, "broken")
 
 
 def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
@@ -35,11 +35,11 @@ def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
     opened = over.runs["broken"].description
     assert opened is not None
     turned = replace(over, overrides={"broken": {"fencing": "on"}})
-    assert turned.seed_to_keep(("broken",)) == opened.seed
-    assert over.seed_to_keep(("canonical",)) == opened.seed
-    assert over.seed_to_keep(("broken",)) == 0, "the same once more shows something only with another one"
-    assert turned.seed_to_keep(("broken", "canonical")) == 0
-    assert replace(turned, session_run_dirs=frozenset()).seed_to_keep(("broken",)) == 0, (
+    assert seed_to_reuse(turned, ("broken",)) == opened.seed
+    assert seed_to_reuse(over, ("canonical",)) == opened.seed
+    assert seed_to_reuse(over, ("broken",)) == 0, "the same once more shows something only with another one"
+    assert seed_to_reuse(turned, ("broken", "canonical")) == 0
+    assert seed_to_reuse(replace(turned, session_run_dirs=frozenset()), ("broken",)) == 0, (
         "it was there before this session"
     )
 
@@ -52,17 +52,18 @@ def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
         over.runs["broken"], settings=over.runs["broken"].settings | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
-    assert by_hand.settings_to_carry_over("broken", "lock") == {"fencing": "on"}
-    assert by_hand.settings_to_carry_over("broken", "ttl_ms") == {}, "which is no part of it"
-    assert replace(by_hand, overrides={"broken": {"fencing": "off"}}).settings_to_carry_over("broken", "lock") == {}, (
+    assert partial_fix_to_keep(by_hand, "broken", "lock") == {"fencing": "on"}
+    assert partial_fix_to_keep(by_hand, "broken", "ttl_ms") == {}, "which is no part of it"
+    assert partial_fix_to_keep(replace(by_hand, overrides={"broken": {"fencing": "off"}}), "broken", "lock") == {}, (
         "somebody chose since"
     )
-    assert over.settings_to_carry_over("broken", "lock") == {}
+    assert partial_fix_to_keep(over, "broken", "lock") == {}
 
 
 def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        IncidentView, "settings_to_carry_over", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
+        "tui.modes.incidents.runs.partial_fix_to_keep",
+        lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {},
     )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, RunDefaults())
     runs.select("stale-lock-holder")

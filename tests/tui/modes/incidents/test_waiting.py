@@ -12,8 +12,8 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import SLUG, Bench
 from tests.tui.row_text import lines
 from tests.tui.sample_raft_gossip import healthy
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes import title as incident_title
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes import title

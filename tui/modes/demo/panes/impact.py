@@ -23,7 +23,7 @@ from scenarios.watch.demo import headline_number
 from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.numerals import render_digits
-from tui.modes.incidents.panes.run_status import SIDE_LABELS, VERDICT_STYLES, describe_run_state
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES, describe_run_state
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 
@@ -103,20 +103,17 @@ def recording_label(run_dir: str) -> str:
     return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
 
 
-def render_impact(view: IncidentView, side: str) -> list[list[Span]]:
-    """Render the state and large impact number of one run, in exactly `IMPACT_HEIGHT` lines.
-
-    `side` selects the run: "broken", or "canonical" for the fixed variant.
-    """
-    run = view.runs.get(side)
-    status, style = describe_run_state(view, side)
+def render_impact(view: IncidentView, variant: str) -> list[list[Span]]:
+    """Render the state and large impact number of one run, in exactly `IMPACT_HEIGHT` lines."""
+    run = view.runs.get(variant)
+    status, style = describe_run_state(view, variant)
     if run is not None and run.outcome is not None:
         status = run.outcome.verdict  # the violation count is shown below
     elif run is not None and run.phase == "running" and not run.lost_reason:
         status, style = ("FROZEN", "warn") if run.frozen_ns else ("running", style)  # omit the elapsed time
     demo_counter = view.incident.demo.counter if view.incident is not None and view.incident.demo is not None else None
     impact = measure_impact(run, demo_counter) if run is not None else None
-    heading: list[Span] = [(f"{SIDE_LABELS[side]}  ", "heading"), (status, style)]
+    heading: list[Span] = [(f"{VARIANT_LABELS[variant]}  ", "heading"), (status, style)]
     if impact is None:
         return [heading, *([] for _ in range(IMPACT_HEIGHT - 1))]
     return [heading, *([(line, impact.style)] for line in render_digits(impact.number)), [(impact.caption, "text")]]

@@ -1,7 +1,6 @@
 """The demo's narrator: up to two lines that describe the current run, or tell the presenter what to do next.
 
 The text is based on the run's actual records and verdict, so an inconclusive run is reported as inconclusive.
-A side is one of the two runs: "broken", or "canonical" for the fixed variant.
 """
 
 from __future__ import annotations
@@ -10,10 +9,11 @@ import re
 
 from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import current_caption
-from tui.modes.demo.panes.steps import describe_queued_start, without_discarded_runs
+from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.narrator import Sentence, describe_progress
-from tui.modes.incidents.view import EXPECTED_VERDICTS, SIDES, IncidentView
+from tui.modes.incidents.variants import BROKEN, EXPECTED_VERDICTS, FIXED, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
@@ -24,7 +24,7 @@ _SENTENCE_END = re.compile(r"(?<=\.) ")
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the narration in at most two rows. Omit the last sentences rather than truncate one."""
-    text, style = _choose_sentence(without_discarded_runs(view, ui), ui)
+    text, style = _choose_sentence(hide_runs_during_restart(view, ui), ui)
     lines_max = max(1, min(_LINES_MAX, height))
     sentences = _SENTENCE_END.split(text)
     while len(sentences) > 1 and len(_wrap_sentences(sentences, style, width, lines_max + 1)) > lines_max:
@@ -42,9 +42,9 @@ def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
         return "", ""
     match demo.step:
         case "question":
-            run = view.runs.get("broken")
+            run = view.runs.get(BROKEN)
             return (
-                _describe_run(view, "broken")
+                _describe_run(view, BROKEN)
                 if run is not None and run.lost_reason
                 else ("Ask the audience this question, then press n.", "dim")
             )
@@ -52,16 +52,16 @@ def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
             return "Ask the audience this question, then press n.", "dim"
         case "lesson":
             return _compare_results(view)
-        case side:
-            return _describe_run(view, side)
+        case variant:
+            return _describe_run(view, variant)
 
 
-def _describe_run(view: IncidentView, side: str) -> Sentence:
+def _describe_run(view: IncidentView, variant: str) -> Sentence:
     """Describe one run: the spec's caption if one applies, else its progress or its verdict."""
-    run = view.runs.get(side)
-    if side in view.queued_sides:
+    run = view.runs.get(variant)
+    if variant in view.queued_variants:
         return (
-            f"The run starts {describe_queued_start(view)}: "
+            f"The run starts {describe_fixed_run_start(view)}: "
             "this incident is too timing-sensitive to run both variants at once.",
             "dim",
         )
@@ -72,24 +72,24 @@ def _describe_run(view: IncidentView, side: str) -> Sentence:
         if view.incident is not None and view.incident.demo is not None
         else ""
     )
-    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED_VERDICTS[side]) and not run.lost_reason:
+    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED_VERDICTS[variant]) and not run.lost_reason:
         return caption, "title"
     if not run.is_over:
-        no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
+        no_active_fault = variant == FIXED and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
         return (
             ("This run repeats the same scenario with the fix applied.", "text")
             if no_active_fault
-            else describe_progress(view, side, run)
+            else describe_progress(view, variant, run)
         )
     if run.outcome is None:
-        return f"The {variant_name(side)} run ended without a verdict: {run.lost_reason}. {RETRY_HINT}", "warn"
+        return f"The {variant_name(variant)} run ended without a verdict: {run.lost_reason}. {RETRY_HINT}", "warn"
     verdict = run.outcome.verdict
     violations = run.outcome.violations
     if verdict == "FAIL" and violations.evidence:
         return f"The run had {count(violations.count, 'violation')}. Example: {violations.evidence[0].text}", "bad"
     if verdict == "PASS":
         return "The run passed the same test with no violations.", "good"
-    return f"The {variant_name(side)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
+    return f"The {variant_name(variant)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
 
 
 def _compare_results(view: IncidentView) -> Sentence:
@@ -98,12 +98,12 @@ def _compare_results(view: IncidentView) -> Sentence:
         "FAIL",
         "PASS",
     ]:
-        same = "faults" if view.runs["broken"].faults else "load"
+        same = "faults" if view.runs[BROKEN].faults else "load"
         violations = count(view.comparable_outcomes[0].violations.count, "violation")
         return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
-    for side in SIDES:
-        run = view.runs.get(side)
+    for variant in SIDES:
+        run = view.runs.get(variant)
         if run is None or not run.is_over:
-            return f"The {variant_name(side)} run has not finished yet.", "dim"
-    broken, fixed = (_describe_run(view, side) for side in SIDES)
+            return f"The {variant_name(variant)} run has not finished yet.", "dim"
+    broken, fixed = (_describe_run(view, variant) for variant in SIDES)
     return broken if broken[1] == "warn" else fixed

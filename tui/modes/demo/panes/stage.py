@@ -1,7 +1,6 @@
 """The main pane of the demo, with one layout per step: question, broken run, fixes, fixed run and lesson.
 
 All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
-A side is one of the two runs: "broken", or "canonical" for the fixed variant.
 """
 
 from __future__ import annotations
@@ -13,12 +12,15 @@ from scenarios.spec.questions import Answer, letter_of
 from tui.modes.demo.panes.agenda import render_agenda
 from tui.modes.demo.panes.impact import IMPACT_HEIGHT, render_impact
 from tui.modes.demo.panes.lanes import render_timelines
-from tui.modes.demo.panes.steps import without_discarded_runs
+from tui.modes.demo.panes.steps import hide_runs_during_restart
 from tui.modes.demo.state import DemoState
+from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes.run_panel import render_diagram
 from tui.modes.incidents.panes.timeline import DEMO_LEGEND_ENTRIES, render_legend
+from tui.modes.incidents.setting_values import differing_values
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentDetails, IncidentView
+from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
@@ -37,7 +39,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not state.slugs or view.incident is None or view.incident.slug != state.slug:
         return fit([[], [(" " * MARGIN_WIDTH, ""), ("Loading the next incident.", "dim")]], width, height)
     return fit(
-        _RENDERER_BY_STEP[state.step](without_discarded_runs(view, ui), view.incident, ui, width, height),
+        _RENDERER_BY_STEP[state.step](hide_runs_during_restart(view, ui), view.incident, ui, width, height),
         width,
         height,
         ascii=ui.ascii,
@@ -75,9 +77,9 @@ def _render_broken_run_step(
     texts = _render_question_texts(incident, width)
     # A small terminal omits the headline to leave room for the diagram.
     question = [(), *chain(*texts)] if height > SMALL_PANE_HEIGHT else [*chain(*texts[1:])]
-    above = [*question, (), *(_indent(line) for line in render_impact(view, "broken")), ()]
-    drawn, is_timeline = _draw_runs(view, ("broken",), ui, width - 2 * MARGIN_WIDTH, height - len(above))
-    lines = [*above, *map(_indent, drawn["broken"])]
+    above = [*question, (), *(_indent(line) for line in render_impact(view, BROKEN)), ()]
+    drawn, is_timeline = _draw_runs(view, (BROKEN,), ui, width - 2 * MARGIN_WIDTH, height - len(above))
+    lines = [*above, *map(_indent, drawn[BROKEN])]
     return _with_legend(lines, width, height) if is_timeline else lines
 
 
@@ -100,10 +102,10 @@ def _render_fixed_run_step(
 ) -> Lines:
     """Lay out the fixed run beside the broken run, below the settings that changed."""
     changed = _render_changed_settings(view, width, "Changed: ")
-    numbers = _render_impact_of_both_sides(view, width)
+    numbers = _render_impact_of_both_variants(view, width)
     above = [(), *changed, *numbers] if height > SMALL_PANE_HEIGHT else [*changed, *numbers[1:]]
     drawn, is_timeline = _draw_runs(view, SIDES, ui, width // 2 - MARGIN_WIDTH - 1, height - len(above))
-    lines = [*above, *_join_two_columns([drawn[side] for side in SIDES], width)]
+    lines = [*above, *_join_two_columns([drawn[variant] for variant in SIDES], width)]
     return _with_legend(lines, width, height) if is_timeline else lines
 
 
@@ -119,7 +121,7 @@ def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiSta
         else []
     )
     return [
-        *_render_impact_of_both_sides(view, width),
+        *_render_impact_of_both_variants(view, width),
         *_with_blank_lines(
             [fix, _render_paragraph(incident.lesson, "title", width, lines_max=6), references],
             height - IMPACT_HEIGHT - 2,
@@ -129,9 +131,9 @@ def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiSta
 
 _RENDERER_BY_STEP: dict[str, Callable[[IncidentView, IncidentDetails, UiState, int, int], Lines]] = {
     "question": _render_question_step,
-    "broken": _render_broken_run_step,
+    BROKEN: _render_broken_run_step,
     "remedies": _render_fixes_step,
-    "canonical": _render_fixed_run_step,
+    FIXED: _render_fixed_run_step,
     "lesson": _render_lesson_step,
 }
 assert tuple(_RENDERER_BY_STEP) == DemoState.STEPS, "every step needs a layout"
@@ -153,7 +155,7 @@ def _render_changed_settings(view: IncidentView, width: int, label: str) -> Line
     """List every setting that differs between the two runs, including any that the correct fix does not mention."""
     changes = [
         f"{name} {before} → {after}".replace(" ", NO_BREAK_SPACE)
-        for name, (before, after) in view.changed_settings().items()
+        for name, (before, after) in differing_values(view).items()
     ]
     lines = (
         _render_paragraph(f"{NO_BREAK_SPACE}· ".join(changes), "text", width, prefix=label, lines_max=len(changes) + 1)
@@ -219,20 +221,24 @@ def _with_blank_lines(parts: Sequence[Lines], height: int) -> Lines:
 
 
 def _draw_runs(
-    view: IncidentView, sides: Sequence[str], ui: UiState, width: int, height: int
+    view: IncidentView, variants: Sequence[str], ui: UiState, width: int, height: int
 ) -> tuple[dict[str, Sequence[Sequence[Span]]], bool]:
     """Draw each started run as the incident's diagram if it fits, or else as a timeline.
 
-    Return the drawings by side, and whether they are timelines.
+    Return the drawings by variant, and whether they are timelines.
     """
-    started = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].workload_start_ns}
+    started = {
+        variant: view.runs[variant]
+        for variant in variants
+        if variant in view.runs and view.runs[variant].workload_start_ns
+    }
     runs = list(started.values())
     diagrams = [render_diagram(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
     # A row may use the spare cell to the right of its column.
     shown = [drawn for drawn in diagrams if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
     if is_timeline := len(shown) < len(runs):
         shown = render_timelines(runs, [width] * len(runs), height - 1)  # one row is for the legend
-    return {**dict.fromkeys(sides, ()), **dict(zip(started, shown, strict=True))}, is_timeline
+    return {**dict.fromkeys(variants, ()), **dict(zip(started, shown, strict=True))}, is_timeline
 
 
 def _with_legend(lines: Lines, width: int, height: int) -> Lines:
@@ -240,9 +246,9 @@ def _with_legend(lines: Lines, width: int, height: int) -> Lines:
     return [*lines[: height - 1], ((" ", ""), *render_legend(width - 1, DEMO_LEGEND_ENTRIES))]
 
 
-def _render_impact_of_both_sides(view: IncidentView, width: int) -> Lines:
+def _render_impact_of_both_variants(view: IncidentView, width: int) -> Lines:
     """Render the impact numbers of both runs side by side."""
-    return [(), *_join_two_columns([render_impact(view, side) for side in SIDES], width), ()]
+    return [(), *_join_two_columns([render_impact(view, variant) for variant in SIDES], width), ()]
 
 
 def _join_two_columns(columns: Sequence[Sequence[Sequence[Span]]], width: int) -> Lines:

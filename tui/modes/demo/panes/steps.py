@@ -1,10 +1,7 @@
 """The demo's step indicator below the title, and the status row that shows the presenter which step comes next.
 
-Each incident has five steps: question, broken run, fixes, fixed run and lesson. A side is one of the two runs:
-"broken", or "canonical" for the fixed variant.
-
-The demo can replay a recorded run instead of running the incident. The indicator then shows a *recording label*, such
-as "recorded 23 Dec 09:12".
+Each incident has five steps: question, broken run, fixes, fixed run and lesson. If the demo replays a recorded run, the
+indicator also shows a label such as "recorded 23 Dec 09:12".
 """
 
 from __future__ import annotations
@@ -13,23 +10,24 @@ from msgspec.structs import replace
 
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
 STEP_LABELS = {
     "question": "question",
-    "broken": "broken run",
+    BROKEN: "broken run",
     "remedies": "fixes",
-    "canonical": "fixed run",
+    FIXED: "fixed run",
     "lesson": "lesson",
 }
 MARGIN_WIDTH = 3
 _NEXT_STEP_TEXTS = {
     "question": "the broken run",
-    "broken": "possible fixes",
+    BROKEN: "possible fixes",
     "remedies": "the fixed run",
-    "canonical": "the lesson",
+    FIXED: "the lesson",
     "lesson": "the next incident",
 }
 
@@ -37,12 +35,12 @@ _NEXT_STEP_TEXTS = {
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording label if there is one."""
     state = ui.of(DemoState)
-    view = without_discarded_runs(view, ui)
+    view = hide_runs_during_restart(view, ui)
     current_step = state.step if state.slugs else ""
     steps: list[Span] = [
         (f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
     ]
-    recording = "" if current_step == DemoState.STEPS[0] else _recording_label_if_stored(view)
+    recording = "" if current_step == DemoState.STEPS[0] else _replay_label(view)
     if MARGIN_WIDTH + width_of(steps) + len(recording) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
     gap = max(0, width - MARGIN_WIDTH - width_of(steps) - len(recording) - 1)
@@ -51,18 +49,18 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def without_discarded_runs(view: IncidentView, ui: UiState) -> IncidentView:
-    """Return the view without its runs while they are being aborted for new ones, so that they show no results."""
+def hide_runs_during_restart(view: IncidentView, ui: UiState) -> IncidentView:
+    """Remove the runs from the view while the demo is stopping them, so that no partial result is displayed."""
     return replace(view, runs={}) if ui.of(DemoState).is_discarding_runs else view
 
 
-def _recording_label_if_stored(view: IncidentView) -> str:
-    """Return the recording label if a displayed run was recorded before this dashboard started, else ""."""
+def _replay_label(view: IncidentView) -> str:
+    """Return the "recorded …" label if a displayed run is a recording, else ""."""
     return next(
         (
             recording_label(run.description.run_dir)
-            for side, run in view.runs.items()
-            if run.description is not None and view.is_from_earlier_session(side)
+            for variant, run in view.runs.items()
+            if run.description is not None and view.is_from_earlier_session(variant)
         ),
         "",
     )
@@ -70,7 +68,7 @@ def _recording_label_if_stored(view: IncidentView) -> str:
 
 def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
     """Render the status row: the step that the `n` key shows next, and whether that step is ready."""
-    view = without_discarded_runs(view, ui)
+    view = hide_runs_during_restart(view, ui)
     demo = ui.of(DemoState)
     if not demo.slugs:
         return ()
@@ -89,37 +87,39 @@ def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:
     """Describe the current run's progress, or whether the next step's run is ready to start."""
     if demo.step in SIDES:
         return _describe_run_progress(view, demo.step)
-    next_side = next(
-        (side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), ""
+    next_variant = next(
+        (variant for variant in SIDES if DemoState.STEPS.index(variant) == DemoState.STEPS.index(demo.step) + 1), ""
     )
-    run = view.runs.get(next_side)
-    if not next_side or (run is not None and run.workload_start_ns and not view.is_from_earlier_session(next_side)):
+    run = view.runs.get(next_variant)
+    if not next_variant or (
+        run is not None and run.workload_start_ns and not view.is_from_earlier_session(next_variant)
+    ):
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"
-    if not (next_side in view.queued_sides and view.running_sides):
+    if not (next_variant in view.queued_variants and view.running_sides):
         return " · starting", "warn"
-    return f" · {describe_queued_start(view, brief=True)}", "warn"
+    return f" · {describe_fixed_run_start(view, brief=True)}", "warn"
 
 
-def _describe_run_progress(view: IncidentView, side: str) -> Span:
+def _describe_run_progress(view: IncidentView, variant: str) -> Span:
     """Describe whether the displayed run has finished."""
-    run = view.runs.get(side)
+    run = view.runs.get(variant)
     if run is None or not run.workload_start_ns:
         return "", ""
     if run.is_over:
         return " · this run has finished", "good"
     if run.phase == "ending":
         return " · checking this run's records", "warn"
-    remaining_s = view.remaining_s(side) if side in view.running_sides else 0
+    remaining_s = view.remaining_s(variant) if variant in view.running_sides else 0
     return f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn"
 
 
-def describe_queued_start(view: IncidentView, *, brief: bool = False) -> str:
-    """Describe when a run that must wait for the broken run will start. `brief` selects a shorter wording."""
-    if (broken := view.runs.get("broken")) is not None and broken.is_over and "broken" not in view.queued_sides:
+def describe_fixed_run_start(view: IncidentView, *, brief: bool = False) -> str:
+    """Describe when the fixed run will start, if it is queued behind the broken run. `brief` shortens the text."""
+    if (broken := view.runs.get(BROKEN)) is not None and broken.is_over and BROKEN not in view.queued_variants:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
-    remaining_s = view.remaining_s("broken")
+    remaining_s = view.remaining_s(BROKEN)
     if remaining_s < 1:
         return "after the broken run"
     return f"in about {remaining_s:.0f} s{'' if brief else ', after the broken run'}"

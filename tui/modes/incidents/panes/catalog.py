@@ -1,15 +1,16 @@
 """The incident catalog pane: incidents by family, with their latest verdicts and a marker on the running one.
 
 If the latest run ended without a verdict, the pane keeps the previous verdict and shows the error beside it.
-A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 """
 
 from __future__ import annotations
 
 from scenarios.records.outcome import format_incident_number
-from tui.modes.incidents.panes.run_status import SIDE_LABELS, VERDICT_STYLES
+from tui.modes.incidents.details import CatalogEntry
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentView
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
@@ -30,9 +31,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _render_heading(width: int) -> list[Span]:
     spans: list[Span] = [("    incident", "axis")]
     if width >= NAME_WIDTH + 2 * VERDICT_WIDTH:
-        for i, side in enumerate(SIDES):
+        for i, variant in enumerate(SIDES):
             pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
-            spans.append((SIDE_LABELS[side].lower(), "axis"))
+            spans.append((VARIANT_LABELS[variant].lower(), "axis"))
     return spans
 
 
@@ -50,25 +51,31 @@ def _render_list(view: IncidentView, ui: UiState, width: int) -> tuple[list[list
         if is_selected:
             selected_line = len(lines)
         running = (
-            _running_state_by_side(running_view) if running_view is not None and running_view.slug == entry.slug else {}
+            _running_state_by_variant(running_view)
+            if running_view is not None and running_view.slug == entry.slug
+            else {}
         )
         lines.append(_render_entry(entry, width, running, is_selected=is_selected))
     return lines, selected_line
 
 
-def _running_state_by_side(running_view: IncidentView) -> dict[str, str]:
-    awaiting_input = {side for side, run in running_view.runs.items() if run.pending_faults}
+def _running_state_by_variant(running_view: IncidentView) -> dict[str, str]:
+    awaiting_input = {variant for variant, run in running_view.runs.items() if run.pending_faults}
     return {
-        side: "needs input" if side in awaiting_input else "running" if side in running_view.running_sides else "queued"
-        for side in (*running_view.running_sides, *running_view.queued_sides)
+        variant: "needs input"
+        if variant in awaiting_input
+        else "running"
+        if variant in running_view.running_sides
+        else "queued"
+        for variant in (*running_view.running_sides, *running_view.queued_variants)
     }
 
 
 def _render_entry(
-    entry: CatalogEntry, width: int, running_state_by_side: dict[str, str], *, is_selected: bool
+    entry: CatalogEntry, width: int, running_state_by_variant: dict[str, str], *, is_selected: bool
 ) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
-    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running_state_by_side else (" ", "")
+    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running_state_by_variant else (" ", "")
     spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
     spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
     if width < NAME_WIDTH + 2 * VERDICT_WIDTH:
@@ -77,13 +84,13 @@ def _render_entry(
     if not entry.implemented:
         pad(spans, NAME_WIDTH)
         return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]
-    for i, side in enumerate(SIDES):
+    for i, variant in enumerate(SIDES):
         pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
-        if side in running_state_by_side:
-            spans.append((running_state_by_side[side], "accent"))
+        if variant in running_state_by_variant:
+            spans.append((running_state_by_variant[variant], "accent"))
             continue
-        verdict = entry.last_verdicts.get(side, "")
+        verdict = entry.last_verdicts.get(variant, "")
         spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
-        if side in entry.errors and verdict != "ERROR":
+        if variant in entry.errors and verdict != "ERROR":
             spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
     return spans

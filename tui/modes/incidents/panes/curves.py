@@ -34,9 +34,9 @@ def render_charts(
         return []
     chart_height = min(CHART_HEIGHT_MAX, height // len(shown) - 1)
     length_ns = max(
-        (side_run.ended_ns or side_run.now_ns) - side_run.workload_start_ns
-        for side_run in all_runs
-        if side_run.workload_start_ns
+        (each_run.ended_ns or each_run.now_ns) - each_run.workload_start_ns
+        for each_run in all_runs
+        if each_run.workload_start_ns
     )
     elapsed_us = ((run.ended_ns or run.now_ns) - run.workload_start_ns) // 1_000
     lines: list[list[Span]] = []

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.view import IncidentView, SettingInfo
+from tui.modes.incidents.details import SettingInfo
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from tui.modes.incidents.panes.run_panel import render_panel
+from tui.modes.incidents.variants import FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    return render_panel(view, "canonical", ui, width, height)
+    return render_panel(view, FIXED, ui, width, height)

@@ -25,6 +25,7 @@ from tui.modes.incidents.panes.fault_text import (
     describe_role,
     describe_target,
 )
+from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row
 from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
@@ -67,8 +68,8 @@ def render_prompt(view: IncidentView, run: RunView, width: int) -> list[Row]:
         questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *about_fault, *about_injection_point)
     else:  # the spec's window already describes this point
         questions = (*about_injection_point, *about_fault)
-    assignment, limitation = view.find_mid_run_fix(run)
-    if limitation:
+    if (late_fix := find_late_fix(view, run)) is not None:
+        assignment, limitation = late_fix
         questions = (
             f"{assignment} is set, but {limitation}. {question}",
             f"{assignment} is set, but {limitation}. Inject a fault?",

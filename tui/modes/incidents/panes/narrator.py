@@ -3,7 +3,7 @@
 For example: "The broken run had 10 violations. Press v to run both variants with the same seed."
 
 An incident has a broken and a fixed *variant*, which differ in their settings. The *minimal fix* is the smallest set of
-setting changes that fixes the broken variant. A `side` parameter names a variant: "broken", or "canonical" for fixed.
+setting changes that fixes the broken variant.
 
 A run injects the faults that the incident's spec plans. In a *manual run*, the user chooses each fault instead.
 
@@ -24,11 +24,14 @@ from scenarios.spec.view import rule_display_name
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import ObservedFault, RunView
 from scenarios.watch.window import describe_window_position, is_window_open
+from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
 from tui.modes.incidents.panes.run_status import PHASE_LABELS, notable_settings
+from tui.modes.incidents.setting_values import displayed_values, editable_values
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import IncidentDetails, IncidentView
+from tui.modes.incidents.variants import BROKEN, FIXED
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit, format_number, join_names
 from tui.widgets.narration import wrap_narration
@@ -44,9 +47,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the narration, or the fault prompt while a manual run waits for the user."""
     frozen_run = next(
         (
-            view.runs[side]
-            for side in (ui.of(IncidentState).side, *view.running_sides)
-            if side in view.runs and view.runs[side].pending_faults
+            view.runs[variant]
+            for variant in (ui.of(IncidentState).side, *view.running_sides)
+            if variant in view.runs and view.runs[variant].pending_faults
         ),
         None,
     )
@@ -67,11 +70,13 @@ def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
         return f"The incident spec is invalid: {incident.spec_error}", "bad"
     if not incident.implemented:
         return f"{incident.slug} is not implemented yet; only its original report is available.", "dim"
-    pending = [side for side in view.running_sides if side not in view.runs or view.runs[side].outcome is None]
-    for side in sorted(pending, key=lambda side: side != state.side):
-        if side in view.runs and view.runs[side].description is not None:
-            return describe_progress(view, side, view.runs[side])
-    if pending or view.queued_sides:
+    pending = [
+        variant for variant in view.running_sides if variant not in view.runs or view.runs[variant].outcome is None
+    ]
+    for variant in sorted(pending, key=lambda variant: variant != state.side):
+        if variant in view.runs and view.runs[variant].description is not None:
+            return describe_progress(view, variant, view.runs[variant])
+    if pending or view.queued_variants:
         return "The run is starting.", "dim"
     return (
         (_describe_next_run(view, incident, state.side), "text")
@@ -80,25 +85,24 @@ def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
     )
 
 
-def _has_pending_settings(view: IncidentView, side: str) -> bool:
+def _has_pending_settings(view: IncidentView, variant: str) -> bool:
     """Return whether the user has changed a setting since the displayed run."""
-    return bool(view.overrides.get(side)) and view.current_values(side) != view.shown_values(side)
+    return bool(view.overrides.get(variant)) and editable_values(view, variant) != displayed_values(view, variant)
 
 
-def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str) -> str:
+def _describe_next_run(view: IncidentView, incident: IncidentDetails, variant: str) -> str:
     """Describe the settings of a variant's next run and the key that starts it."""
-    settings = view.current_values(side)
+    settings = editable_values(view, variant)
     modified = [
         f"{setting.name}={settings[setting.name]}"
         for setting in incident.settings
-        if settings[setting.name] != setting.default_value(side)
+        if settings[setting.name] != setting.default_value(variant)
     ]
     what = f"uses {join_names(modified)}" if modified else "uses the default settings again"
     if len(modified) == 1:
         what += " as its only change"
-    message = (
-        f"The next {variant_name(side)} run {what}: press {'b' if side == 'broken' else 'c'} to run it, or v for both."
-    )
+    key = "b" if variant == BROKEN else "c"
+    message = f"The next {variant_name(variant)} run {what}: press {key} to run it, or v for both."
     if len(modified) != 1:
         return message
     name = modified[0].partition("=")[0]
@@ -120,19 +124,22 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     if not selected.implemented:
         return f"{selected.title}: not implemented yet; only its original report is available.", "dim"
     if selected.errors:
-        side, explanation = next(iter(selected.errors.items()))
-        return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {explanation}", "warn"
-    if selected.last_verdicts.get("broken") == "FAIL" and selected.last_verdicts.get("canonical") == "PASS":
+        variant, explanation = next(iter(selected.errors.items()))
+        return (
+            f"{selected.title}: the latest {variant_name(variant)} run ended without a verdict. {explanation}",
+            "warn",
+        )
+    if selected.last_verdicts.get(BROKEN) == "FAIL" and selected.last_verdicts.get(FIXED) == "PASS":
         return f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good"
     return f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
 
 
-def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
+def describe_progress(view: IncidentView, variant: str, run: RunView, *, at_onset: bool = False) -> Sentence:
     """Describe what is happening in a run.
 
     Set `at_onset` to describe a fault that has just begun by its planned duration, without the time elapsed.
     """
-    name = variant_name(side)
+    name = variant_name(variant)
     if not run.workload_start_ns:
         return f"The {name} run is {PHASE_LABELS.get(run.phase, 'in progress')}.", "dim"
     if run.phase == "ending":
@@ -141,7 +148,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.duration_ms or 0) < NARRATED_FAULT_MIN_MS
     ]
     if active:
-        return _describe_fault(side, run, _choose_fault_to_narrate(active), at_onset=at_onset)
+        return _describe_fault(variant, run, _choose_fault_to_narrate(active), at_onset=at_onset)
     if is_window_open(run) and view.incident is not None:
         return f"The vulnerable window is open: {view.incident.vulnerable_window}.", "warn"
     if run.faults and run.faults[-1].step < 0:
@@ -153,11 +160,11 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
             "The run is marked as modified.",
             "warn",
         )
-    if side in view.manual_sides and not run.answers:
+    if variant in view.manual_variants and not run.answers:
         return f"The {name} run will freeze before the incident's fault so that you can choose what to inject.", "text"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return f"You skipped the fault in the {name} run. Check whether the run still fails.", "text"
-    return _describe_symptoms(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
+    return _describe_symptoms(view, variant) or f"The {name} run is in progress; its records are shown live.", "text"
 
 
 def _choose_fault_to_narrate(active_faults: Sequence[ObservedFault]) -> ObservedFault:
@@ -169,9 +176,9 @@ def _choose_fault_to_narrate(active_faults: Sequence[ObservedFault]) -> Observed
     return min(simultaneous, key=lambda fault: fault.step) if newest.step >= 0 else newest
 
 
-def _describe_symptoms(view: IncidentView, side: str) -> str:
+def _describe_symptoms(view: IncidentView, variant: str) -> str:
     """Return the spec's symptoms to watch for, if this is the broken run with default settings."""
-    if side != "broken" or view.incident is None or any(label.is_changed for label in notable_settings(view, side)):
+    if variant != BROKEN or view.incident is None or any(label.is_changed for label in notable_settings(view, variant)):
         return ""
     return (
         f"Watch: {'; '.join(text.removesuffix('.') for text in view.incident.symptoms)}."
@@ -180,7 +187,7 @@ def _describe_symptoms(view: IncidentView, side: str) -> str:
     )
 
 
-def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Sentence:
+def _describe_fault(variant: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Sentence:
     """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
     elapsed_us = (run.now_ns - fault.started_ns) // 1_000
     planned_us = round((fault.duration_ms or 0) * 1_000)
@@ -200,7 +207,7 @@ def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: 
     manual_note = " (manual)" if fault.step < 0 else ""
     if fault.fault_type in RESPONSE_FAULTS:
         return (
-            f"{variant_name(side).capitalize()} run: "
+            f"{variant_name(variant).capitalize()} run: "
             f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} affected so far{explanation}.",
             "warn",
         )
@@ -210,7 +217,7 @@ def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: 
         else ""
     )
     return (
-        f"{variant_name(side).capitalize()} run: "
+        f"{variant_name(variant).capitalize()} run: "
         f"{describe_active_fault(run, fault)}{manual_note} for {length}{explanation}.{restart_hint}",
         "warn",
     )
@@ -230,12 +237,12 @@ def _describe_response_fault(fault: ObservedFault) -> str:
 def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: UiState) -> Sentence:
     """Summarize the finished runs and suggest the next key to press."""
     state = ui.of(IncidentState)
-    outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
-    broken = outcomes.get("broken")
-    fixed = outcomes.get("canonical")
+    outcomes = {variant: run.outcome for variant, run in view.runs.items() if run.outcome is not None}
+    broken = outcomes.get(BROKEN)
+    fixed = outcomes.get(FIXED)
     failures = {
-        side: f"The {variant_name(side)} run ended without a verdict: {run.lost_reason}."
-        for side, run in view.runs.items()
+        variant: f"The {variant_name(variant)} run ended without a verdict: {run.lost_reason}."
+        for variant, run in view.runs.items()
         if run.lost_reason
     }
     if failures and (state.side in failures or not outcomes):
@@ -246,7 +253,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         "FAIL",
         "PASS",
     ]:
-        circumstances = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
+        circumstances = "Under the same faults" if view.runs[BROKEN].faults else "With the same workload"
         message = (
             f"{circumstances}, the broken run {_describe_result(view.comparable_outcomes[0])} and the fixed run passed."
         )
@@ -257,7 +264,9 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         result = (
             f"both {results['broken']}"
             if is_same
-            else " and ".join(f"the {variant_name(side)} run {description}" for side, description in results.items())
+            else " and ".join(
+                f"the {variant_name(variant)} run {description}" for variant, description in results.items()
+            )
         )
         return (
             f"Applied to both runs: {join_names(view.comparable_outcomes[0].format_manual_actions())}. "
@@ -271,7 +280,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
     ):
         return explanation
     fixed_only = fixed is not None and (
-        broken is None or (view.is_from_earlier_session("broken") and not view.is_from_earlier_session("canonical"))
+        broken is None or (view.is_from_earlier_session(BROKEN) and not view.is_from_earlier_session(FIXED))
     )
     shown = fixed if fixed_only else broken
     assert shown is not None
@@ -282,7 +291,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
     if shown.manual_action_log:
         return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
     if modified := _describe_changed_settings(incident, shown):
-        is_part_of_fix = shown.variant == "broken" and state.setting in {
+        is_part_of_fix = shown.variant == BROKEN and state.setting in {
             assignment.partition("=")[0] for assignment in incident.missing_fix_settings(shown)
         }
         next_keys = (
@@ -299,7 +308,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
 def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
     """Explain an unexpected result of the fixed run, or return None if describing the broken run is enough."""
     if (broken.verdict, fixed.verdict) == ("FAIL", "VACUOUS"):
-        message, style = _explain_inconclusive(view.runs["canonical"], fixed)
+        message, style = _explain_inconclusive(view.runs[FIXED], fixed)
         return f"Fixed run: {message[0].lower()}{message[1:]}", style
     if fixed.verdict == "FAIL":
         failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(fixed)}"
@@ -314,7 +323,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
     modified = _describe_changed_settings(incident, final_outcome)
     fault_summary = manual_prompt.summarize_manual_faults(run)
-    if outcome.variant != "broken":
+    if outcome.variant != BROKEN:
         rerun_hint = ""
     elif not repeated:
         rerun_hint = " Press v to run both variants with the original faults."
@@ -327,7 +336,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
     is_partial_fix = (
-        outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix_settings(final_outcome)
+        outcome.variant == BROKEN and outcome.verdict == "FAIL" and incident.missing_fix_settings(final_outcome)
     )
     needed = _describe_missing_settings(incident, final_outcome) if is_partial_fix else ""
     return f"With {modified}: {result}.{needed} {fault_summary}.{rerun_hint}"
@@ -335,7 +344,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
 
 def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome: Outcome, changes_text: str) -> str:
     """Describe the result of a run with changed settings: remaining violations and what the fix still needs."""
-    broken = outcome.variant == "broken"
+    broken = outcome.variant == BROKEN
     message = f"With only {changes_text}, the run" if broken else f"With {changes_text}, the fixed run"
     before = view.baseline_violations if broken else 0
     if outcome.verdict != "FAIL":

@@ -50,7 +50,7 @@ def find_grid_layout(names: Sequence[str], width: int, height: int) -> GridLayou
 
 def sorted_row_names(all_runs: Sequence[RunView]) -> list[str]:
     """Return the row names of all runs, with shorter names first so that n2 precedes n10."""
-    return sorted({name for side_run in all_runs for name in side_run.rows}, key=lambda name: (len(name), name))
+    return sorted({name for each_run in all_runs for name in each_run.rows}, key=lambda name: (len(name), name))
 
 
 def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:

@@ -1,15 +1,17 @@
-"""Text and glyphs for the state of runs and processes, shared by the incident panes.
+"""Text and glyphs for the state of incident runs and their processes, shared by the incident panes.
 
-A side is a variant of the incident: "broken", or "canonical" for the fixed one. A run in progress shows only its
-elapsed time, never a provisional verdict. The runner is the process that executes a run and reports its events.
+A run in progress shows only its elapsed time, never a provisional verdict.
 """
 
 from __future__ import annotations
 
 import re
+from enum import Enum, auto
 from typing import NamedTuple
 
 from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
+from tui.modes.incidents.setting_values import displayed_values
+from tui.modes.incidents.variants import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
@@ -25,9 +27,9 @@ PHASE_LABELS = {
     "ending": "checking records",
 }
 CHANGED_MARK = "*"  # marks a setting that differs from the spec
-SIDE_LABELS = {"broken": "BROKEN", "canonical": "FIXED"}
+VARIANT_LABELS = {BROKEN: "BROKEN", FIXED: "FIXED"}
 _NUMBERED_NAME = re.compile(r"[a-z]+\d+")  # a process name such as "kv4"
-# Maps each result of `display_state` to the state of a lab node whose glyph and style the process is drawn with.
+# Processes are drawn with the glyphs of lab nodes. The keys are the results of `display_state`.
 _NODE_STATE_BY_PROCESS_STATE = {
     "waiting": "starting",
     "up": "follower",
@@ -37,50 +39,58 @@ _NODE_STATE_BY_PROCESS_STATE = {
 }
 
 
-def describe_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
-    """Return the text and style of a run's state: "FAIL  10 violations", "running 9 of about 21 s", "not run yet".
+class ProgressFormat(Enum):
+    """How the elapsed time of a run in progress is written."""
 
-    For a run in progress, the text starts with `verb`, and `compact` shortens it to "running 9/~21 s".
-    """
-    run = view.runs.get(side)
-    if side in view.queued_sides:
+    LONG = auto()  # "running 9 of about 21 s"
+    SHORT = auto()  # "running 9/~21 s"
+    NUMBERS_ONLY = auto()  # "9/~21 s"
+
+
+def describe_run_state(view: IncidentView, variant: str) -> Span:
+    """Return a run's state for its own pane: "FAIL  10 violations", "running 9 of about 21 s", "not run yet"."""
+    return _describe_state(view, variant, ProgressFormat.LONG)
+
+
+def abbreviate_run_state(
+    view: IncidentView, variant: str, progress_format: ProgressFormat = ProgressFormat.LONG
+) -> Span:
+    """Return a run's state for a title, in which a verdict is shortened to "FAIL 10" or "PASS"."""
+    text, style = _describe_state(view, variant, progress_format)
+    run = view.runs.get(variant)
+    if run is not None and run.outcome is not None:
+        violations = run.outcome.violations.count
+        return f"{run.outcome.verdict}{f' {format_number(violations)}' if violations else ''}", style
+    return text, style
+
+
+def _describe_state(view: IncidentView, variant: str, progress_format: ProgressFormat) -> Span:
+    run = view.runs.get(variant)
+    if variant in view.queued_variants:
         return "queued", "dim"
     if run is None:
-        return ("starting", "dim") if side in view.running_sides else ("not run yet", "dim")
+        return ("starting", "dim") if variant in view.running_sides else ("not run yet", "dim")
     if run.outcome is not None:
         return _describe_verdict(run)
     if run.lost_reason:
         return "ended without a verdict", "bad"
     if run.pending_faults:  # a manual run that is waiting for the user to choose a fault
         return f"FROZEN {run.frozen_ns // 1_000_000_000} s", "warn"
-    return (
-        _describe_progress(view, side, verb, compact=compact) if run.phase == "running" else PHASE_LABELS[run.phase]
-    ), "accent"
+    if run.phase != "running":
+        return PHASE_LABELS[run.phase], "accent"
+    return _describe_progress(run, view.expected_duration_s.get(variant, 0.0), progress_format), "accent"
 
 
-def _describe_progress(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
-    """Describe a run's elapsed time, as in "running 9 of about 21 s".
-
-    The total is the expected duration or, if that is unknown, the spec's time limit.
-    """
-    run = view.runs[side]
+def _describe_progress(run: RunView, expected_s: float, progress_format: ProgressFormat) -> str:
+    """Describe the elapsed time, out of `expected_s` or, once that has passed, out of the run's time limit."""
     assert run.description is not None
-    expected_s = view.expected_duration_s.get(side, 0.0)
+    is_long = progress_format is ProgressFormat.LONG
     if run.workload_elapsed_s < expected_s:
-        total = f"{'/~' if compact else ' of about '}{max(1.0, expected_s):.0f}"
+        total = f"{' of about ' if is_long else '/~'}{max(1.0, expected_s):.0f}"
     else:
-        total = f"{'/' if compact else ' of at most '}{run.description.duration_s:.0f}"
-    return f"{verb} {run.workload_elapsed_s:.0f}{total} s".lstrip()
-
-
-def describe_run_state_briefly(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
-    """Describe a run's state briefly: "FAIL 10", "PASS". `verb` and `compact` apply to a run in progress."""
-    text, style = describe_run_state(view, side, verb, compact=compact)
-    run = view.runs.get(side)
-    if run is not None and run.outcome is not None:
-        violations = run.outcome.violations.count
-        return f"{run.outcome.verdict}{f' {format_number(violations)}' if violations else ''}", style
-    return text, style
+        total = f"{' of at most ' if is_long else '/'}{run.description.duration_s:.0f}"
+    numbers = f"{run.workload_elapsed_s:.0f}{total} s"
+    return numbers if progress_format is ProgressFormat.NUMBERS_ONLY else f"running {numbers}"
 
 
 class SettingLabel(NamedTuple):
@@ -91,12 +101,12 @@ class SettingLabel(NamedTuple):
     is_changed: bool
 
 
-def notable_settings(view: IncidentView, side: str) -> list[SettingLabel]:
-    """Return the settings of a side's displayed run that differ between the variants or that the user changed."""
-    values = view.shown_values(side)
+def notable_settings(view: IncidentView, variant: str) -> list[SettingLabel]:
+    """Return the settings of a variant's displayed run that differ between the variants or that the user changed."""
+    values = displayed_values(view, variant)
     labels: list[SettingLabel] = []
     for setting in view.settings:
-        is_changed = values.get(setting.name) != setting.default_value(side)
+        is_changed = values.get(setting.name) != setting.default_value(variant)
         if is_changed or setting.broken_value != setting.fixed_value:
             labels.append(SettingLabel(setting.name, values.get(setting.name, ""), is_changed))
     return labels
@@ -115,10 +125,12 @@ def elapsed_us(run: RunView) -> int:
 
 
 def display_state(process: ObservedProcess, run: RunView) -> str:
-    """Return the state to display for a process: "waiting" (not started), "up", "paused", "down" or "exited".
+    """Return the state to display for a process.
 
-    The runner reports every process that has ended as "gone". Such a process is "down" if a signal killed it during
-    the workload, and "exited" if it ended by itself or when the run shut down.
+    - "waiting": It has not started.
+    - "up", "paused": It exists.
+    - "down": A signal killed it during the workload.
+    - "exited": It ended by itself, or when the run shut down.
     """
     if process.state != "gone":
         return "exited" if run.lost_reason else process.state  # an aborted run stops all its processes

@@ -1,4 +1,4 @@
-"""The settings pane of the run screen: each setting's value in the broken and fixed variants (the two sides).
+"""The settings pane of the run screen: each setting's value in the broken and fixed variants.
 
 An arrow (→) marks a value that the user has chosen for the next run. A star (*) marks a value that the displayed run
 used instead of the spec's default.
@@ -6,9 +6,12 @@ used instead of the spec's default.
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.run_status import CHANGED_MARK, SIDE_LABELS
+from tui.modes.incidents.details import SettingInfo
+from tui.modes.incidents.panes.run_status import CHANGED_MARK, VARIANT_LABELS
+from tui.modes.incidents.setting_values import displayed_values, editable_values
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView, SettingInfo
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows
 
@@ -49,35 +52,40 @@ def preferred_width(view: IncidentView) -> int:
 
 
 def _column_offsets(view: IncidentView, settings: list[SettingInfo], position_text: str) -> list[int]:
-    """Return the offsets of each side's values and of the trailing note. `position_text` is the heading's " 2 of 5"."""
+    """Return the offsets of each variant's values and of the last note. `position_text` is the heading's " 2 of 5"."""
     offsets = [
         COLUMN_GAP + max([len(f"setting{position_text}"), *(len(setting.name) for setting in settings)]) + COLUMN_GAP
     ]
-    for side in SIDES:
+    for variant in SIDES:
         offsets.append(
             offsets[-1]
-            + max([len(SIDE_LABELS[side]), *(len(_display_value(view, side, setting.name)[0]) for setting in settings)])
+            + max(
+                [
+                    len(VARIANT_LABELS[variant]),
+                    *(len(_display_value(view, variant, setting.name)[0]) for setting in settings),
+                ]
+            )
             + COLUMN_GAP
         )
     return offsets
 
 
-def _display_value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
+def _display_value(view: IncidentView, variant: str, name: str) -> tuple[str, bool]:
     """Return a setting's display value, and whether it applies only to the next run."""
-    next_value = view.current_values(side).get(name, "")
+    next_value = editable_values(view, variant).get(name, "")
     is_pending = (
-        side not in view.queued_sides
-        and not view.accepts_commands(side)
-        and next_value != view.shown_values(side).get(name, "")
+        variant not in view.queued_variants
+        and not view.accepts_commands(variant)
+        and next_value != displayed_values(view, variant).get(name, "")
     )
     return (f"→{next_value}" if is_pending else next_value), is_pending
 
 
 def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) -> list[Span]:
     spans: list[Span] = [("  setting", "axis"), (position_text, "dim")]
-    for i, side in enumerate(SIDES):
+    for i, variant in enumerate(SIDES):
         pad(spans, offsets[i])
-        spans.append((SIDE_LABELS[side].lower(), "axis"))
+        spans.append((VARIANT_LABELS[variant].lower(), "axis"))
     if _has_pending_values(view):
         pad(spans, offsets[-1])
         spans.append((NEXT_RUN_NOTE, "warn"))
@@ -86,7 +94,7 @@ def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) 
 
 def _has_pending_values(view: IncidentView) -> bool:
     """Return whether any value applies only to the next run."""
-    return any(_display_value(view, side, setting.name)[1] for side in SIDES for setting in view.settings)
+    return any(_display_value(view, variant, setting.name)[1] for variant in SIDES for setting in view.settings)
 
 
 def _render_setting(
@@ -98,13 +106,13 @@ def _render_setting(
         ("▸ " if is_selected else "  ", "cursor" if is_selected else ""),
         (setting.name, f"title{highlight}"),
     ]
-    for i, side in enumerate(SIDES):
+    for i, variant in enumerate(SIDES):
         pad(spans, offsets[i])
-        value, is_pending = _display_value(view, side, setting.name)
-        changed = not is_pending and value != setting.default_value(side)
+        value, is_pending = _display_value(view, variant, setting.name)
+        changed = not is_pending and value != setting.default_value(variant)
         value += CHANGED_MARK if changed else ""
         style = "warn" if is_pending or changed else "accent" if setting.broken_value != setting.fixed_value else "dim"
-        spans.append((value, f"{style}{'+cursor' if is_selected and side == state.side else ''}"))
+        spans.append((value, f"{style}{'+cursor' if is_selected and variant == state.side else ''}"))
     pad(spans, offsets[-1])
     live = setting.is_live and view.accepts_commands(state.side)
     spans.append((LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))

@@ -1,10 +1,7 @@
 """Draws the one-line summary below the title of the incident screens.
 
 In the catalog, the line lists the main keys. During a run, it shows one state glyph per process. Afterward, it explains
-the result where possible, as in "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
-
-A *side* is a variant of the incident: "broken", or "canonical" for the fixed one. A *user action* is an intervention
-during a run, such as injecting a fault that the incident spec did not plan.
+the result where possible.
 """
 
 from __future__ import annotations
@@ -14,17 +11,19 @@ from collections import Counter
 from scenarios.records.outcome import Outcome
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_that_fit
-from tui.modes.incidents.panes.run_status import SIDE_LABELS, process_glyph
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
+from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, width_of
 
 # The bar warns if a run's record files have this much unread data. A smaller backlog is normal between two polls.
 BACKLOG_WARNING_BYTES = 64 * 1024
 LABEL_WIDTH = 28  # width reserved for a run's name and record count beside its glyphs
-BOTH_RUNS_LABEL = "▒ in both runs: "
+SHARED_FAULTS_LABEL = "▒ in both runs: "  # precedes the list of the faults that both runs had
 INDIVIDUAL_GLYPHS_MAX = 20  # up to this many processes always get a glyph each
 
 
@@ -39,26 +38,35 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     # Both runs have finished with the same seed, time scale and user actions, and with their default settings.
     if view.comparable_outcomes is not None:
-        broken = view.runs["broken"]
+        broken = view.runs[BROKEN]
         shared_faults = (
-            _describe_faults(broken, width - len(BOTH_RUNS_LABEL) - 1)
+            _describe_faults(broken, width - len(SHARED_FAULTS_LABEL) - 1)
             if broken.faults
             else "no faults (only the settings differ)"
         )
-        return fit([[(f" {BOTH_RUNS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
+        return fit([[(f" {SHARED_FAULTS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
     if not view.is_busy and (
         summary := _render_changed_run_summary(view, ui, width)
         or _render_late_fix_summary(view, ui)
         or _render_unmet_conditions(view, ui, width)
     ):
         return fit([summary], width, height, ascii=ui.ascii)
+    return fit([_render_process_states(view, ui, width)], width, height, ascii=ui.ascii)
+
+
+def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[Span]:
+    """Render each run's process glyphs and record count, or a placeholder if no run has started."""
     spans: list[Span] = []
-    shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].description is not None}
-    for side, run in shown.items():
-        is_selected = side == ui.of(IncidentState).side
+    shown = {
+        variant: view.runs[variant]
+        for variant in SIDES
+        if variant in view.runs and view.runs[variant].description is not None
+    }
+    for variant, run in shown.items():
+        is_selected = variant == ui.of(IncidentState).side
         spans += [
             ("▸" if is_selected else " ", "cursor" if is_selected else ""),
-            (f"{SIDE_LABELS[side]} ", "title" if is_selected else "dim"),
+            (f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
             ("[", "faint"),
         ]
         spans += _render_process_glyphs(run, ui, width // len(shown) - LABEL_WIDTH)
@@ -71,7 +79,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         placeholder = " the run stopped before it wrote any records"
     else:
         placeholder = " no runs yet"
-    return fit([spans or [(placeholder, "dim")]], width, height, ascii=ui.ascii)
+    return spans or [(placeholder, "dim")]
 
 
 def _describe_faults(run: RunView, max_width: int) -> str:
@@ -87,25 +95,26 @@ def _describe_faults(run: RunView, max_width: int) -> str:
 
 
 def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Show which settings the user changed for a finished run, and the result before and after the change.
+    """Show the effect of the settings that the user changed for a finished run, or nothing if there is no such run.
 
-    Return no spans if no run has such a result.
+    For example, "BROKEN fencing off → on: FAIL 28 → PASS, fixed" means that the broken variant had 28 violations with
+    its default settings, and passed with `fencing=on`.
     """
-    # Try the selected side first. Only a run without user actions and with the verdict PASS or FAIL is summarized.
-    for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
-        outcome = view.runs[side].outcome if side in view.runs else None
+    # Try the selected variant first. Only a run without manual actions and with the verdict PASS or FAIL is summarized.
+    for variant in sorted(SIDES, key=lambda variant: variant != ui.of(IncidentState).side):
+        outcome = view.runs[variant].outcome if variant in view.runs else None
         if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
             continue
         values_by_setting = {
-            setting.name: (setting.default_value(side), outcome.settings.get(setting.name, ""))
+            setting.name: (setting.default_value(variant), outcome.settings.get(setting.name, ""))
             for setting in view.settings
         }
         modified = {name: values for name, values in values_by_setting.items() if values[0] != values[1]}
         if modified:
             passed = outcome.verdict == "PASS"
-            before = view.baseline_violations if side == "broken" else 0
+            before = view.baseline_violations if variant == BROKEN else 0
             result_text = outcome.verdict if passed else f"FAIL {format_number(outcome.violations.count)}"
-            prefix: Span = (f" {SIDE_LABELS[side]} ", "title")
+            prefix: Span = (f" {VARIANT_LABELS[variant]} ", "title")
             result: list[Span] = [
                 (f"FAIL {format_number(before)} → " if before else "", "bad"),
                 (result_text, "good" if passed else "bad"),
@@ -123,26 +132,26 @@ def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """If the selected run failed because the user applied the fix too late, say so. Otherwise, return no spans."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
-    assignment, limitation = view.find_mid_run_fix(run) if run is not None else ("", "")
-    if not limitation or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
+    late_fix = find_late_fix(view, run) if run is not None else None
+    if late_fix is None or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
     return [
-        (f" {SIDE_LABELS[state.side]} ", "title"),
-        (f"{assignment} ", "warn"),
-        (f"was set mid-run: {limitation}", "text"),
+        (f" {VARIANT_LABELS[state.side]} ", "title"),
+        (f"{late_fix.assignment} ", "warn"),
+        (f"was set mid-run: {late_fix.limitation}", "text"),
     ]
 
 
 def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Explain an inconclusive run by listing the events that had to occur for a verdict but did not.
+    """Explain why the selected run is inconclusive although it has violations, by listing the events that it lacked.
 
-    Return no spans unless the selected run is inconclusive and had both user actions and violations.
+    This applies only if the user intervened in the run. Otherwise, return no spans.
     """
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    prefix: list[Span] = [(f" {SIDE_LABELS[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    prefix: list[Span] = [(f" {VARIANT_LABELS[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
     max_width = width - width_of(prefix) - 1
     unmet = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
     summary = join_texts_that_fit(unmet, max_width)

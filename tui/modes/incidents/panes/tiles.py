@@ -33,7 +33,7 @@ STYLE_PRIORITY = ("bad", "warn", "good", "")
 
 def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the title line and the tiles, aligned across `all_runs`."""
-    row_names = list(dict.fromkeys(name for side_run in all_runs for name in side_run.rows))
+    row_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
     count = len(run.view.column)
     grid_height = height - 1
     # Narrow the gap if that gives every row its own position.

@@ -8,7 +8,7 @@ From top to bottom, the lanes show:
 If there is room below the lanes, the pane lists the selected process's latest *trace events*: the records in which it
 reports its progress.
 
-The broken run and the fixed run are the two *sides*. They use the same time scale, so that they can be compared.
+The broken run and the fixed run are the two *variants*. They use the same time scale, so that they can be compared.
 """
 
 from __future__ import annotations
@@ -23,17 +23,18 @@ from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, ObservedFault, ObservedProcess, RunView
 from scenarios.watch.window import describe_window_position, open_periods
 from tui.modes.incidents.panes.fault_text import format_as_command
-from tui.modes.incidents.panes.run_status import SIDE_LABELS, elapsed_us, process_glyph, process_state_letter
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, elapsed_us, process_glyph, process_state_letter
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, TIMELINE_PANE, IncidentView
+from tui.modes.incidents.state import TIMELINE_PANE, IncidentState
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pad, width_of
 
 LABEL_WIDTH = 23
 NAME_WIDTH = 10
 PID_WIDTH = LABEL_WIDTH - NAME_WIDTH - 5
-BOTH_SIDES_WIDTH_MIN = 104  # a narrower pane shows only the selected side
+BOTH_VARIANTS_WIDTH_MIN = 104  # a narrower pane shows only the selected variant
 TIME_SPAN_MIN_NS = 4_000_000_000  # the shortest time that the axis covers
 FAULT_LANES_MAX = 3
 TICK_INTERVALS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
@@ -60,21 +61,26 @@ DEMO_LEGEND_ENTRIES = 6  # the timeline of `faultline demo` shows only this many
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render both sides if the width allows it, or else the selected side."""
+    """Render both variants if the width allows it, or else the selected variant."""
     state = ui.of(IncidentState)
-    sides = [side for side in SIDES if side in view.runs and view.runs[side].description is not None]
-    if not sides:
+    variants = [variant for variant in SIDES if variant in view.runs and view.runs[variant].description is not None]
+    if not variants:
         return fit([[(" no runs yet", "dim")]], width, height)
-    runs = [view.runs[side] for side in sides]
+    runs = [view.runs[variant] for variant in variants]
     span_ns = axis_duration_ns(runs)
     priorities = _lane_priorities(runs)
-    if len(sides) == 1 or width < BOTH_SIDES_WIDTH_MIN:
-        side = state.side if state.side in sides else sides[0]
+    if len(variants) == 1 or width < BOTH_VARIANTS_WIDTH_MIN:
+        variant = state.side if state.side in variants else variants[0]
         return fit(
-            _render_side(view.runs[side], side, ui, width, height, span_ns, priorities), width, height, ascii=ui.ascii
+            _render_variant(view.runs[variant], variant, ui, width, height, span_ns, priorities),
+            width,
+            height,
+            ascii=ui.ascii,
         )
     half = (width - 1) // 2
-    left, right = (_render_side(view.runs[side], side, ui, half, height, span_ns, priorities) for side in SIDES)
+    left, right = (
+        _render_variant(view.runs[variant], variant, ui, half, height, span_ns, priorities) for variant in SIDES
+    )
     lines: list[list[Span]] = []
     for i in range(min(height, max(len(left), len(right)))):
         spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
@@ -141,14 +147,14 @@ def has_events(run: RunView, process: ObservedProcess) -> bool:
     )
 
 
-def _render_side(
-    run: RunView, side: str, ui: UiState, width: int, height: int, span_ns: int, priorities: dict[str, int]
+def _render_variant(
+    run: RunView, variant: str, ui: UiState, width: int, height: int, span_ns: int, priorities: dict[str, int]
 ) -> list[list[Span]]:
     """Render one run's time axis, fault lanes, window lane, and as many process lanes as fit."""
     state = ui.of(IncidentState)
     axis = TimeAxis(run, width - LABEL_WIDTH - 1, span_ns)
     processes = ordered_processes(run)
-    lines = [_render_axis_labels(side, axis, span_ns), *_render_fault_lanes(run, axis)]
+    lines = [_render_axis_labels(variant, axis, span_ns), *_render_fault_lanes(run, axis)]
     window = _render_window_lane(run, axis)
     if height - len(lines) - len(window) >= min(PROCESS_LANES_MIN, len(processes)):
         lines += window
@@ -158,7 +164,7 @@ def _render_side(
         key=lambda name: -1 if name == state.process else priorities.get(name, 2),
     )
     kept = frozenset(by_priority if len(by_priority) <= free_lines else by_priority[: max(0, free_lines - 1)])
-    selected = state.process if side == state.side else ""
+    selected = state.process if variant == state.side else ""
     lines += [
         _render_process_lane(run, process, axis, ui, is_selected=process.name == selected)
         for process in processes
@@ -170,7 +176,7 @@ def _render_side(
         zoom_hint = "z to show" if ui.pane == TIMELINE_PANE else "focus this pane and press z"
         key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
-    elif side == state.side and state.process in run.processes:
+    elif variant == state.side and state.process in run.processes:
         lines += _render_trace_events(run, state.process, axis, height - len(lines))
     return lines
 
@@ -210,8 +216,8 @@ def _link_label(ends: tuple[str, ...], max_width: int) -> str:
     return _truncate(label, max_width)
 
 
-def _render_axis_labels(side: str, axis: TimeAxis, span_ns: int) -> list[Span]:
-    spans = _render_label(SIDE_LABELS[side], "heading")
+def _render_axis_labels(variant: str, axis: TimeAxis, span_ns: int) -> list[Span]:
+    spans = _render_label(VARIANT_LABELS[variant], "heading")
     step_s = next((step for step in TICK_INTERVALS_S if step * 1e9 / axis.cell_ns >= TICK_WIDTH), TICK_INTERVALS_S[-1])
     ticks = int(span_ns / (step_s * 1e9))
     for tick in range(ticks + 1):
@@ -236,7 +242,7 @@ def _render_fault_lanes(run: RunView, axis: TimeAxis) -> list[list[Span]]:
 
 def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
     """Group faults into lanes by kind and target, or by kind alone if that needs too many lanes."""
-    # Use spec order, which is the same on both sides.
+    # Use spec order, which is the same on both variants.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
     lanes: dict[tuple[bool, str], list[ObservedFault]] = {}
     for kind in (partial(format_as_command, run), attrgetter("fault_type")):

@@ -11,7 +11,7 @@ from itertools import chain
 
 from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View, rule_display_name
-from tui.modes.incidents.panes.run_status import SIDE_LABELS, describe_run_state
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, describe_run_state
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
@@ -26,7 +26,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the verdict, its conditions, and the violations around the selected one."""
     state = ui.of(IncidentState)
     summary, style = describe_run_state(view, state.side)
-    head: list[Span] = [(f" {SIDE_LABELS[state.side].lower()} ", "dim"), (summary, style)]
+    head: list[Span] = [(f" {VARIANT_LABELS[state.side].lower()} ", "dim"), (summary, style)]
     run = view.runs.get(state.side)
     if run is None or run.outcome is None:
         explanation = (

@@ -14,10 +14,12 @@ from tui.state import Row, UiState
 
 
 class IncidentsScreen(ModeScreen):
+    """The list of incidents beside the details pane."""
+
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_details", "DETAILS"))
     VIEW = IncidentView
     TITLE = "incident_title"
-    SUMMARY = "incident_pulse"
+    SUMMARY = "incident_summary"
     NARRATOR = "incident_narrator"
 
     def body(self) -> ComposeResult:

@@ -1,12 +1,11 @@
 """The layout of the run screen, on which the user watches and compares the broken and fixed runs of one incident.
 
 From top to bottom, the screen shows:
-- One panel for each run. Once the runs can be compared, the comparison pane ("differences") can replace them.
-- The timeline, which has one horizontal lane per process and a few for faults.
-- The settings pane ("toggles") beside the verdict pane.
+- One pane for each run. Once the runs can be compared, the differences pane can replace them.
+- The timeline, with one *lane* (a line) per process and up to three for faults.
+- The settings pane beside the verdict pane.
 
-The names in quotes are pane IDs. A small terminal shows only the focused pane or, in the *stacked* layout, that pane
-and a second one.
+A small terminal shows only the focused pane or, in the *stacked* layout, that pane and a second one.
 """
 
 from __future__ import annotations
@@ -20,7 +19,8 @@ from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import render_legend
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
@@ -29,79 +29,77 @@ from tui.widgets.drawing.spans import width_of
 
 # Sizes in terminal lines.
 BARS_HEIGHT = 6  # the bars above and below the panes: title, summary, narration, status and footer
-TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane that marks when a fault can trigger the bug
-TIMELINE_LINES_MAX = 11
-TIMELINE_LINES_MAX_WIDE = 16  # on a wide terminal
-TIMELINE_LINES_MAX_STACKED = 8  # below a run panel in the stacked layout
-TIMELINE_LINES_MIN = 8  # kept even if the comparison needs more space
-BOTTOM_PANES_LINES = 6  # the settings and verdict panes
-BOTTOM_PANES_LINES_WIDE = 12  # on a wide terminal
-RUN_PANEL_LINES_MIN = 7
+TIMELINE_OVERHEAD_HEIGHT = 4  # border, time axis and the lane that marks when a fault can trigger the bug
+TIMELINE_HEIGHT_MAX = 11
+TIMELINE_HEIGHT_MAX_WIDE = 16  # on a wide terminal
+TIMELINE_HEIGHT_MAX_STACKED = 8  # below a run pane in the stacked layout
+TIMELINE_HEIGHT_MIN = 8  # kept even if the differences pane needs more space
+BOTTOM_PANES_HEIGHT = 6  # the settings and verdict panes
+BOTTOM_PANES_HEIGHT_WIDE = 12  # on a wide terminal
+RUN_PANE_HEIGHT_MIN = 7
 OMITTED_COUNT_WIDTH = 4  # in columns: the width of a count of omitted parts, such as "  +2"
 
 
 class RunScreen(ModeScreen):
-    """Lays out the panes of one incident's runs. The *items* of `ModeScreen` (`item_count`) are timeline lanes here."""
-
     PANES = (
-        Pane("broken", "BROKEN"),
-        Pane("canonical", "FIXED"),
+        Pane(BROKEN, "BROKEN"),
+        Pane(FIXED, "FIXED"),
         Pane("incident_timeline", "TIMELINE"),
-        Pane("toggles", "SETTINGS"),
+        Pane("incident_settings", "SETTINGS"),
         Pane("incident_verdict", "VERDICT"),
         Pane("differences", "DIFFERENCES  broken → fixed"),
     )
     VIEW = IncidentView
     TITLE = "incident_title"
-    SUMMARY = "incident_pulse"
+    SUMMARY = "incident_summary"
     NARRATOR = "incident_narrator"
-    _has_comparison = False
+    _has_differences = False
     _ascii = False
     _settings_width = 0
-    _comparison_lines = 0  # preferred height including the border; 0 if the comparison is hidden
+    _differences_height = 0  # preferred height including the border; 0 if the differences pane is hidden
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
-            yield self.framed("broken")
-            yield self.framed("canonical")
+            yield self.framed(BROKEN)
+            yield self.framed(FIXED)
             yield self.framed("differences")
         yield self.framed("incident_timeline")
         with Horizontal(id="below"):
-            yield self.framed("toggles")
+            yield self.framed("incident_settings")
             yield self.framed("incident_verdict")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        """Return the panes, including the comparison only once it is available."""
-        return self.PANES if self._has_comparison else self.PANES[:-1]
+        """Return the panes. The differences pane exists only if the two runs can be compared."""
+        return self.PANES if self._has_differences else self.PANES[:-1]
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        """Repaint, showing the comparison in place of the run panels unless one of them has the focus."""
+        """Repaint, showing the differences pane in place of the run panes unless one of them has the focus."""
         assert isinstance(view, IncidentView)
         self._ascii = ui.ascii
-        if self._has_comparison != (view.differences is not None):
-            self._has_comparison = not self._has_comparison
+        if self._has_differences != (view.differences is not None):
+            self._has_differences = not self._has_differences
             self._layout_key = ()
         if self._settings_width != (wanted := preferred_width(view) + 2):  # plus the border
             self._settings_width = wanted
             self._layout_key = ()
-        shows_comparison = self._has_comparison and ui.pane > len(SIDES)
-        if self._comparison_lines != (
-            wanted := preferred_height(view, self.size.width - 2) + 2 if shows_comparison else 0
+        shows_differences = self._has_differences and ui.pane > len(SIDES)
+        if self._differences_height != (
+            wanted := preferred_height(view, self.size.width - 2) + 2 if shows_differences else 0
         ):
-            self._comparison_lines = wanted
+            self._differences_height = wanted
             self._layout_key = ()
-        self.set_class(shows_comparison, "-compares")
+        self.set_class(shows_differences, "-compares")
         return super().repaint(view, ui, position)
 
     def item_count(self, view: View) -> int:
-        """Return the number of timeline lanes for processes and faults."""
+        """Return the number of timeline lanes, on which the pane heights depend."""
         assert isinstance(view, IncidentView)
         return max((len(run.processes) + min(3, len(run.faults)) for run in view.runs.values()), default=0)
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         """Return the text that follows a pane's title.
 
-        The comparison pane gets a key hint, and the timeline gets its legend. A run panel gets the run's settings,
+        The differences pane gets a key hint, and the timeline gets its legend. A run pane gets the run's settings,
         starting with those that the user changed.
         """
         assert isinstance(view, IncidentView)
@@ -125,35 +123,37 @@ class RunScreen(ModeScreen):
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the pane to show with the `focused` pane on a small terminal, or () if it is shown alone."""
-        free_lines = self.size.height - BARS_HEIGHT - TIMELINE_LINES_MAX_STACKED
-        pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
-        if focused in ("broken", "canonical"):
-            return ("incident_timeline",) if item_count and free_lines >= RUN_PANEL_LINES_MIN else ()
+        free_height = self.size.height - BARS_HEIGHT - TIMELINE_HEIGHT_MAX_STACKED
+        pairs = {"incident_settings": ("incident_verdict",), "incident_verdict": ("incident_settings",)}
+        if focused in (BROKEN, FIXED):
+            return ("incident_timeline",) if item_count and free_height >= RUN_PANE_HEIGHT_MIN else ()
         return pairs.get(focused, ())
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Set the sizes of the timeline, settings and verdict panes. The run panels get the remaining space."""
-        self.query_one("#toggles").styles.width = (
+        """Set the sizes of the timeline, settings and verdict panes. The run panes get the remaining space."""
+        self.query_one("#incident_settings").styles.width = (
             "1fr" if self.single else min(self._settings_width, self.size.width * 3 // 5)
         )
         timeline = self.query_one("#incident_timeline").styles
         below = self.query_one("#below").styles
         if not self.single:
-            below_lines = BOTTOM_PANES_LINES_WIDE if self.has_class("-wide") else BOTTOM_PANES_LINES
-            available = max(TIMELINE_LINES_MIN, self.size.height - BARS_HEIGHT - below_lines - self._comparison_lines)
-            timeline.height = self._timeline_height(item_count, available if self._comparison_lines else 0)
-            below.height = below_lines
+            below_height = BOTTOM_PANES_HEIGHT_WIDE if self.has_class("-wide") else BOTTOM_PANES_HEIGHT
+            available = max(
+                TIMELINE_HEIGHT_MIN, self.size.height - BARS_HEIGHT - below_height - self._differences_height
+            )
+            timeline.height = self._timeline_height(item_count, available if self._differences_height else 0)
+            below.height = below_height
         else:
-            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_height(item_count)) if stacked else "1fr"
+            timeline.height = min(TIMELINE_HEIGHT_MAX_STACKED, self._timeline_height(item_count)) if stacked else "1fr"
             below.height = "1fr"
 
-    def _timeline_height(self, lane_count: int, available_lines: int = 0) -> int:
+    def _timeline_height(self, lane_count: int, available_height: int = 0) -> int:
         """Return the timeline's height.
 
-        `available_lines` is the height that the comparison pane leaves free, or 0 if that pane is hidden.
+        `available_height` is the height that the differences pane leaves free, or 0 if that pane is hidden.
         """
-        limit = available_lines or (TIMELINE_LINES_MAX_WIDE if self.has_class("-wide") else TIMELINE_LINES_MAX)
-        return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lane_count))
+        limit = available_height or (TIMELINE_HEIGHT_MAX_WIDE if self.has_class("-wide") else TIMELINE_HEIGHT_MAX)
+        return min(limit, TIMELINE_OVERHEAD_HEIGHT + max(1, lane_count))
 
 
 def keep_parts_that_fit(parts: Row, max_width: int) -> Row:

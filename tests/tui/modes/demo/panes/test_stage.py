@@ -21,8 +21,8 @@ from tui.modes.demo.panes.numerals import DIGIT_HEIGHT, render_digits
 from tui.modes.demo.panes.stage import MARGIN_WIDTH
 from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.timeline import LEGEND
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -320,21 +320,21 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     waiting = replace(view.runs["canonical"], phase="waiting", workload_start_ns=0, outcome=None)
     for step, runs, more, said in (
         ("remedies", {"canonical": waiting}, {}, "ready"),
-        ("remedies", {}, {"running_sides": ("broken",), "queued_sides": ("canonical",)}, "after the broken run"),
+        ("remedies", {}, {"running_sides": ("broken",), "queued_variants": ("canonical",)}, "after the broken run"),
         (
             "remedies",
             {},
-            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_duration_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_variants": ("canonical",), "expected_duration_s": {"broken": 9.0}},
             "in about 9 s",
         ),
         (
             "remedies",
             {"broken": view.runs["broken"]},
-            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_duration_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_variants": ("canonical",), "expected_duration_s": {"broken": 9.0}},
             "in a moment",
         ),
-        ("remedies", {}, {"queued_sides": ("canonical",)}, "starting"),
-        ("question", {}, {"queued_sides": ("broken", "canonical")}, "starting"),
+        ("remedies", {}, {"queued_variants": ("canonical",)}, "starting"),
+        ("question", {}, {"queued_variants": ("broken", "canonical")}, "starting"),
         ("question", {"broken": waiting}, {}, "ready"),
         ("broken", {}, {}, "possible fixes"),
         ("remedies", view.runs, {}, "the fixed run"),

@@ -12,10 +12,10 @@ from scenarios.watch.run_view import PendingFault
 from tests.tui.builders import ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS, VIEWS, text_of
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import current_sentence
 from tui.modes.incidents.panes.run_status import describe_run_state
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 
@@ -53,7 +53,7 @@ def test_invalid_spec_shows_its_error() -> None:
 
 
 def test_running_incident_is_marked_when_not_selected() -> None:
-    running = replace(OVER, running_sides=("broken",), queued_sides=("canonical",))
+    running = replace(OVER, running_sides=("broken",), queued_variants=("canonical",))
     background_view = ui_state(screen="incidents", slug="lock-leak-crash")
     other = replace(OVER, incident=None, runs={}, background_view=running)
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, background_view, 70, 40)]

@@ -68,6 +68,6 @@ def test_manual_fault_and_changed_setting_have_markers() -> None:
     views = touched()
     assert any(line.startswith(" partition w1 (you)") for line in text_of("incident_timeline", views["by hand"]))
     assert not any("(you)" in line for line in text_of("incident_timeline", views["by the card"]))
-    assert any(re.match(r"[ ▸] watchdog +on\* ", line) for line in text_of("toggles", views["a toggle"]))
-    assert not any("*" in line for line in text_of("toggles", views["untouched"]))
+    assert any(re.match(r"[ ▸] watchdog +on\* ", line) for line in text_of("incident_settings", views["a toggle"]))
+    assert not any("*" in line for line in text_of("incident_settings", views["untouched"]))
     assert ("watchdog", "on", True) in notable_settings(views["a toggle"], "broken")

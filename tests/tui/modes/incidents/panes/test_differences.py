@@ -9,8 +9,9 @@ from scenarios.watch.run_pair import Change, RatedValue
 from scenarios.watch.table_summary import SummaryRow
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text, lines
+from tui.modes.incidents.details import IncidentDetails, SettingInfo
 from tui.modes.incidents.panes.differences import preferred_height, render_plain_text, rows
-from tui.modes.incidents.view import IncidentDetails, IncidentView, SettingInfo
+from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
 SETTINGS = {"fencing": ("off", "on")}

@@ -12,9 +12,9 @@ from scenarios.spec.model import IncidentSpec
 from scenarios.watch.run_view import ObservedFault, PendingFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import with_late_setting
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.manual_prompt import summarize_manual_faults
 from tui.modes.incidents.panes.narrator import rows
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -26,7 +26,7 @@ def asking(*asks: PendingFault) -> IncidentView:
     return replace(
         view,
         runs={"broken": replace(view.runs["broken"], pending_faults=asks, frozen_ns=14_000_000_000)},
-        manual_sides=("broken",),
+        manual_variants=("broken",),
     )
 
 

@@ -13,9 +13,9 @@ from tests.tui.builders import with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.row_text import lines
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
 from tui.modes.incidents.panes.narrator import current_sentence, rows
-from tui.modes.incidents.runs import build_incident_details
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,7 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
 
 
 def test_manual_run_announces_its_prompt() -> None:
-    view = replace(incidents_at(0.05, ("broken",)), manual_sides=("broken",))
+    view = replace(incidents_at(0.05, ("broken",)), manual_variants=("broken",))
     view = replace(view, runs={"broken": replace(view.runs["broken"], window_opens_ns=(), faults=())})
     assert "will freeze before the incident's fault" in current_sentence(view, UIS["run"])[0]
 
@@ -140,7 +140,8 @@ def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
     view = VIEWS["not run"]
     assert current_sentence(replace(view, stored_runs_loaded=False), UIS["run"])[0] == "Looking for earlier runs."
     assert (
-        current_sentence(replace(view, queued_sides=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
+        current_sentence(replace(view, queued_variants=("broken", "canonical")), UIS["run"])[0]
+        == "The run is starting."
     )
 
 

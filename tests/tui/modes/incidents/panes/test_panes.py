@@ -21,10 +21,11 @@ from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, 
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.panes.narrator import current_sentence
-from tui.modes.incidents.panes.run_status import describe_run_state, describe_run_state_briefly, notable_settings
+from tui.modes.incidents.panes.run_status import abbreviate_run_state, describe_run_state, notable_settings
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -77,14 +78,14 @@ LISTED = tuple(
     for line in initial_incident_view().catalog
 )
 VIEWS["hard list"] = IncidentView(catalog=LISTED)
-BARS = ("incident_title", "incident_pulse", "incident_narrator")
+BARS = ("incident_title", "incident_summary", "incident_narrator")
 PANES = (
     "incidents",
     "incident_details",
     "broken",
     "canonical",
     "incident_timeline",
-    "toggles",
+    "incident_settings",
     "incident_verdict",
     *BARS,
 )
@@ -175,10 +176,10 @@ def test_settings_pane_counts_hidden_settings_and_describes_the_selected_one() -
     many = replace(
         OVER, incident=replace(OVER.incident, settings=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
     )
-    short = text_of("toggles", many, width=60, height=5)
+    short = text_of("incident_settings", many, width=60, height=5)
     assert f"setting 1 of {len(toggles)}" in short[0]
     assert short[-1].rstrip().endswith("…")
-    tall = text_of("toggles", many, width=60, height=20)
+    tall = text_of("incident_settings", many, width=60, height=20)
     assert " of " not in tall[0]
     assert " ".join(tall).count("word") == 40
 
@@ -321,29 +322,33 @@ def test_manual_fault_is_distinguished_from_spec_faults() -> None:
 
 
 def test_settings_show_the_values_of_each_side() -> None:
-    fencing = next(line for line in text_of("toggles", OVER) if "fencing" in line)
+    fencing = next(line for line in text_of("incident_settings", OVER) if "fencing" in line)
     assert fencing.split() == ["▸", "fencing", "off", "on", "live"]
-    assert "live (t)" in next(line for line in text_of("toggles", incidents_at(1.6)) if "fencing" in line)
-    assert "next run" not in "".join(text_of("toggles", OVER))
+    assert "live (t)" in next(line for line in text_of("incident_settings", incidents_at(1.6)) if "fencing" in line)
+    assert "next run" not in "".join(text_of("incident_settings", OVER))
 
 
 def test_pending_setting_is_not_attributed_to_the_last_run() -> None:
     chosen = replace(OVER, overrides={"broken": {"fencing": "on", "ttl_ms": "500"}})
     assert notable_settings(chosen, "broken") == notable_settings(OVER, "broken")
-    heading, *lines = text_of("toggles", chosen)
+    heading, *lines = text_of("incident_settings", chosen)
     assert "→ next run" in heading
     assert next(line for line in lines if "fencing" in line).split() == ["▸", "fencing", "→on", "on", "live"]
     assert next(line for line in lines if "ttl_ms" in line).split() == ["ttl_ms", "→500", "1000"]
     begun = replace(chosen, runs={}, running_sides=("broken",))
     assert notable_settings(begun, "broken")[0] == ("fencing", "on", True)
-    assert "next run" not in text_of("toggles", begun)[0]
+    assert "next run" not in text_of("incident_settings", begun)[0]
 
 
 def test_run_with_changed_settings_is_marked() -> None:
     broken = replace(OVER.runs["broken"], settings={**OVER.runs["broken"].settings, "ttl_ms": "500"})
     view = replace(OVER, runs={"broken": broken})
     assert ("ttl_ms", "500", True) in notable_settings(view, "broken")
-    assert next(line for line in text_of("toggles", view) if "ttl_ms" in line).split() == ["ttl_ms", "→1000", "1000"]
+    assert next(line for line in text_of("incident_settings", view) if "ttl_ms" in line).split() == [
+        "ttl_ms",
+        "→1000",
+        "1000",
+    ]
 
 
 def beside(side: str, *, earlier: bool = False, **fields: object) -> IncidentView:
@@ -417,9 +422,9 @@ def test_settings_that_do_not_fit_the_border_are_counted() -> None:
 
 def test_run_state_texts() -> None:
     assert describe_run_state(OVER, "broken") == ("FAIL  10 violations", "bad")
-    assert describe_run_state_briefly(OVER, "broken") == ("FAIL 10", "bad")
-    assert describe_run_state_briefly(OVER, "canonical") == ("PASS", "good")
-    assert describe_run_state(replace(OVER, queued_sides=("canonical",)), "canonical")[0] == "queued"
+    assert abbreviate_run_state(OVER, "broken") == ("FAIL 10", "bad")
+    assert abbreviate_run_state(OVER, "canonical") == ("PASS", "good")
+    assert describe_run_state(replace(OVER, queued_variants=("canonical",)), "canonical")[0] == "queued"
     assert describe_run_state(VIEWS["lost"], "broken")[0] == "ended without a verdict"
 
 

@@ -14,8 +14,9 @@ from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
 from tui.modes.incidents.panes import broken, differences
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
+from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
 
 ROWS = 40
 
@@ -24,7 +25,7 @@ def zoomed(kind: str) -> Bench:
     if kind == "differences":
         changed = tuple(SummaryRow((f"u{i}",), (Change(RatedValue("2"), RatedValue("1")),)) for i in range(ROWS))
         view = replace(OVER, differences=Differences("units", ("paid",), changed, ROWS, {}, {}))
-        return Bench(view, pane=COMPARISON_PANE).press("z")
+        return Bench(view, pane=DIFFERENCES_PANE).press("z")
     if kind == "strips":
         return Bench(replace(OVER, runs={"broken": sketch(*[{"levels": "11"}] * ROWS)})).press("z")
     return Bench(pair(ROWS, {"broken": set(range(ROWS)) - {37}, "canonical": set(range(ROWS))})).press("z")

@@ -7,8 +7,8 @@ import pytest
 from scenarios.catalog import CatalogEntry, list_entries
 from tests.tui.builders import ui_state
 from tests.tui.row_text import lines
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.settings import preferred_width, rows
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 

@@ -30,7 +30,7 @@ def test_many_processes_are_counted_by_glyph() -> None:
 
 def test_starting_run_is_not_shown_as_no_runs() -> None:
     assert told(IncidentView()).strip() == "no runs yet"
-    assert told(IncidentView(queued_sides=("broken",))).strip() == "starting a run"
+    assert told(IncidentView(queued_variants=("broken",))).strip() == "starting a run"
     assert told(IncidentView(runs={"broken": RunView()})).strip() == "the run stopped before it wrote any records"
 
 

@@ -12,8 +12,7 @@ from tests.tui.row_text import lines
 from tui.modes.incidents.panes.timeline import LEGEND, render_legend, rows
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.reducer import reconcile_selection
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import TIMELINE_PANE
+from tui.modes.incidents.state import TIMELINE_PANE, IncidentState
 
 MEMBERS = [f"kv{i}" for i in range(1, 6)]
 

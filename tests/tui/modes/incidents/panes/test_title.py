@@ -64,14 +64,14 @@ def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
 
 
 def test_manual_badge_is_shown_beside_an_earlier_run() -> None:
-    earlier = replace(beside("canonical", seed=77), manual_sides=("broken",))
+    earlier = replace(beside("canonical", seed=77), manual_variants=("broken",))
     assert text_of("incident_title", earlier, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ MANUAL "
     )
 
 
 def test_manual_run_verdict_comes_first_on_a_small_terminal() -> None:
-    view = replace(incidents_at(sides=("broken",)), manual_sides=("broken",))
+    view = replace(incidents_at(sides=("broken",)), manual_variants=("broken",))
     assert text_of("incident_title", view, width=80)[0].startswith(" ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ ")
     assert "│ MANUAL │ broken FAIL 10" in text_of("incident_title", view, width=200)[0]
 

@@ -1,0 +1,79 @@
+"""The values of an incident's settings, as the run screen shows and changes them.
+
+A variant has two sets of values, which differ after the user changes a setting between runs:
+- The *displayed* values are those that the run on screen used.
+- The *editable* values are those of the run in progress or, if there is none, of the next run.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from scenarios.watch.run_view import RunView
+from tui.modes.incidents.details import SettingInfo
+from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.view import IncidentView
+
+
+def editable_values(view: IncidentView, variant: str) -> dict[str, str]:
+    """Return the values of a variant's run in progress, or else those that its next run will use."""
+    if view.accepts_commands(variant) and variant in view.runs and view.runs[variant].settings:
+        return view.runs[variant].settings
+    return {
+        setting.name: view.overrides.get(variant, {}).get(setting.name, setting.default_value(variant))
+        for setting in view.settings
+    }
+
+
+def displayed_values(view: IncidentView, variant: str) -> dict[str, str]:
+    """Return the values of a variant's displayed run, or the defaults if it has none."""
+    run = view.runs.get(variant)
+    if run is not None and run.settings:
+        return run.settings
+    if variant in (*view.running_sides, *view.queued_variants):
+        return editable_values(view, variant)
+    return {setting.name: setting.default_value(variant) for setting in view.settings}
+
+
+def differing_values(view: IncidentView) -> dict[str, tuple[str, str]]:
+    """Map each setting that differs between the two displayed runs to its (broken, fixed) values."""
+    broken, fixed = (displayed_values(view, variant) for variant in SIDES)
+    return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
+
+
+def value_cycle(view: IncidentView, setting: SettingInfo, variant: str) -> tuple[str, ...]:
+    """Return the values that repeated presses of the change key give a setting, in order."""
+    last_tried = "" if view.accepts_commands(variant) else displayed_values(view, variant).get(setting.name, "")
+    # The fixed value directly follows the value that the last run tried, so that one key press selects the fix. If
+    # there is no such run, or it already used the fixed value, the fixed value follows the broken value instead.
+    first = last_tried if last_tried in setting.values and last_tried != setting.fixed_value else setting.broken_value
+    values = tuple(dict.fromkeys((first, setting.fixed_value, *setting.values)))
+    current = editable_values(view, variant).get(setting.name, setting.broken_value)
+    start = values.index(current) + 1 if current in values else 0
+    return (*values[start:], *values[:start])
+
+
+class LateFix(NamedTuple):
+    """A fix that was applied in the middle of a run, too late to repair everything.
+
+    Attributes:
+        assignment: The changed setting, such as "ttl=2s".
+        limitation: What the change could not repair, such as data that was written before it.
+    """
+
+    assignment: str
+    limitation: str
+
+
+def find_late_fix(view: IncidentView, run: RunView) -> LateFix | None:
+    """Return the late fix that the user applied during `run`, if any."""
+    set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
+    for setting in view.settings:
+        assignment = f"{setting.name}={setting.fixed_value}"
+        if (
+            setting.mid_run_limitation
+            and assignment in set_mid_run
+            and run.settings.get(setting.name) == setting.fixed_value
+        ):
+            return LateFix(assignment, setting.mid_run_limitation)
+    return None
