@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, ClassVar, NamedTuple
 
 from msgspec.structs import replace
-from textual import events
+from textual import events, on
 from textual.app import App
 
 from cluster.core.errors import FaultlineError
@@ -36,7 +36,7 @@ from tui.shell.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
 from tui.shell.keyboard import Keyboard
 from tui.shell.mode import Mode
 from tui.shell.mode_set import Selector
-from tui.shell.motion import Motion, ReducedMotion
+from tui.shell.motion import PaneThrottle, ReducedMotionThrottle
 from tui.shell.mouse import handle_click
 from tui.shell.overlays import ConfirmScreen, Overlay, redirect_to_overlay
 from tui.shell.painter import Painter
@@ -77,8 +77,9 @@ class DashboardOptions(NamedTuple):
 class FaultlineApp(App[None]):
     """The dashboard. `run()` returns when the user quits. The caller opens and closes the session.
 
-    `initial` is the cluster view (the state of the cluster) at the start of the session. A *selector* is the function
-    that computes the rows of a pane; `selectors` replaces the default ones, by pane name.
+    Args:
+        initial_view, ui: The state of the cluster and the UI state to start from.
+        renderers: Functions that replace the default ones for computing a pane's rows, by pane name.
     """
 
     TITLE = "faultline"
@@ -89,7 +90,7 @@ class FaultlineApp(App[None]):
     def __init__(
         self,
         session: Session,
-        initial: ClusterView,
+        initial_view: ClusterView,
         ui: UiState,
         *,
         theme: str = "",
@@ -97,7 +98,7 @@ class FaultlineApp(App[None]):
         dashboard_options: DashboardOptions | None = None,
     ) -> None:
         self._options = options = dashboard_options or DashboardOptions()
-        self.modes = load_modes_for(initial, *options.modes)
+        self.modes = load_modes_for(initial_view, *options.modes)
         stylesheets = [path for mode in self.modes.modes for path in mode.stylesheets]
         super().__init__(css_path=["shell/styles.tcss", *stylesheets])
         if "NO_COLOR" in os.environ:
@@ -105,12 +106,14 @@ class FaultlineApp(App[None]):
         if session.observer and not ui.observer:
             ui = replace(ui, observer=True)
         self._session = session
-        self.store = Store(initial, ui, client_name=getattr(session, "name", ""))
+        self.store = Store(initial_view, ui, client_name=getattr(session, "name", ""))
         config = options.config
         self._clock: FrameClock | None = None
         self._screens: dict[str, ModeScreen] = {}
-        self._motion = (ReducedMotion if config.of("motion") == "reduced" else Motion)(time.monotonic, self.modes)
-        self.painter = Painter(self.modes, selectors, self._motion)
+        self._throttle = (ReducedMotionThrottle if config.of("motion") == "reduced" else PaneThrottle)(
+            time.monotonic, self.modes
+        )
+        self.painter = Painter(self.modes, selectors, self._throttle)
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
@@ -122,7 +125,7 @@ class FaultlineApp(App[None]):
         self.lost = ""  # the error message, if the session ended unexpectedly
         self._theming = ThemeManager(self, theme, config, self._options.state_dir)
         self.set_terminal_background = self._theming.set_background
-        self._sheet = ThemeStyles(self.current_theme)
+        self._theme_styles = ThemeStyles(self.current_theme)
 
     @property
     def errors(self) -> list[str]:
@@ -139,14 +142,14 @@ class FaultlineApp(App[None]):
     async def on_mount(self) -> None:
         loop = asyncio.get_running_loop()
         self._clock = FrameClock(
-            self.paint, loop, FPS_REDUCED_MOTION if isinstance(self._motion, ReducedMotion) else FPS
+            self.paint, loop, FPS_REDUCED_MOTION if isinstance(self._throttle, ReducedMotionThrottle) else FPS
         )
-        if isinstance(self._motion, ReducedMotion):
+        if isinstance(self._throttle, ReducedMotionThrottle):
             self.animation_level = "none"
         self.store.listen(self.request_frame)
         self.store.listen(self._quit_handler.poll)
         self.app_resume_signal.subscribe(self, lambda _: self._suspender.resume())
-        self.theme_changed_signal.subscribe(self, lambda _: self._restyle())
+        self.theme_changed_signal.subscribe(self, lambda _: self._apply_theme())
         await self._show_screen()
         self.run_worker(self._follow_session(), name="session", exit_on_error=False)
         for warning in self._options.config.warnings:
@@ -184,6 +187,7 @@ class FaultlineApp(App[None]):
         self.show_toast(self.lost or (f"lab stopped: {closed}" if closed else "lab stopped"), bad=bool(self.lost))
 
     def _resync(self, view: ClusterView) -> None:
+        """Catch up after a suspension, during which events were missed."""
         self.store.jump(view)
         for controller in self.context.running:
             controller.resync()
@@ -221,8 +225,8 @@ class FaultlineApp(App[None]):
                 screen.repaint(view, ui)
             if isinstance(screen, CompleteFrames):
                 screen.write_delayed_frame()
-        if self._motion.has_delayed_update:
-            self._motion.has_delayed_update = False
+        if self._throttle.has_delayed_update:
+            self._throttle.has_delayed_update = False
             self.request_frame()
         # Screen magnifiers follow the terminal cursor, so put it on the open prompt or else on the selection.
         named = ("narrator",) if ui.prompt is not None else (self.focused_pane(), "overlay")
@@ -243,7 +247,7 @@ class FaultlineApp(App[None]):
             return  # the next frame retries
         name = self.store.ui.screen
         if name not in self._screens:
-            self._screens[name] = self.modes.load_screen(name)(self._sheet, self.painter)
+            self._screens[name] = self.modes.load_screen(name)(self._theme_styles, self.painter)
             self.install_screen(self._screens[name], name)
         if self._current_screen_name():
             await self.switch_screen(name)
@@ -255,11 +259,12 @@ class FaultlineApp(App[None]):
         if self._clock is not None:
             self._clock.request(from_input=True)
 
-    def _restyle(self) -> None:
-        self._sheet = ThemeStyles(self.current_theme)
+    def _apply_theme(self) -> None:
+        """Apply the current theme to every screen that has been created."""
+        self._theme_styles = ThemeStyles(self.current_theme)
         for screen in {*self._screens.values(), *(s for s in self.screen_stack if isinstance(s, Overlay))}:
             if isinstance(screen, ModeScreen | Overlay) and screen.is_mounted:
-                screen.restyle(self._sheet)
+                screen.restyle(self._theme_styles)
         self._request_immediate_frame()
 
     def on_app_focus(self, event: events.AppFocus) -> None:
@@ -272,7 +277,7 @@ class FaultlineApp(App[None]):
 
     # ---- messages from screens --------------------------------------------------------------------------------------
 
-    def on_mode_screen_pressed(self, message: ModeScreen.Pressed) -> None:
+    def on_mode_screen_key_pressed(self, message: ModeScreen.KeyPressed) -> None:
         if message.key == "ctrl+c":
             self.action_help_quit()
         elif not redirect_to_overlay(self.screen, message):
@@ -299,9 +304,12 @@ class FaultlineApp(App[None]):
         self.keyboard.scroll(message.lines)
         self._request_immediate_frame()
 
-    def on_overlay_turned(self, message: Overlay.Turned) -> None:
-        if message.by:
-            self.context.current.step_overlay(message.by)
+    @on(Overlay.Turned)
+    def _repaint_overlay(self) -> None:
+        self._request_immediate_frame()
+
+    def on_overlay_item_switched(self, message: Overlay.ItemSwitched) -> None:
+        self.context.current.step_overlay(message.offset)
         self._request_immediate_frame()
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
@@ -320,17 +328,14 @@ class FaultlineApp(App[None]):
                 save_choice(self._options.config, self._options.state_dir, SENT_COMMAND_KEY, "yes")
             self.store.track_command(request, text)
 
-    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """Show the warning `sentence` about the destructive command `text`, and call `on_confirm` if the user agrees.
-
-        If `typed` is not empty, the user confirms by typing that word.
-        """
+    def confirm(self, command: str, warning: str, confirmation_word: str, on_confirm: Callable[[], None]) -> None:
+        """Ask the user to confirm a command, by typing `confirmation_word` unless that is empty."""
 
         def answered(yes: bool | None) -> None:
             if yes:
                 on_confirm()
 
-        self.push_screen(ConfirmScreen(text, sentence, typed), answered)
+        self.push_screen(ConfirmScreen(command, warning, confirmation_word), answered)
 
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         """Show a toast for a few seconds. `bad` marks it as an error."""
@@ -340,28 +345,26 @@ class FaultlineApp(App[None]):
             text = redact_paths(text)
         self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
-    def open(self, what: str, *arguments: object) -> None:
-        """Open the dialog named by `what`: "palette", "help", "themes" or one that a mode defines.
-
-        A mode's dialog receives `arguments`. If `what` is "shell", suspend the dashboard and return to the shell.
-        """
-        match what:
+    def open(self, name: str, *arguments: object) -> None:
+        """Open a dialog: "help", "palette", "themes", or a mode's overlay, whose constructor receives `arguments`."""
+        match name:
             case "palette":
                 self.action_command_palette()
             case "help":
                 from tui.shell.help_screen import HelpScreen  # not needed for the first frame
 
                 self.push_screen(
-                    HelpScreen(self._sheet, self.painter, self.modes, lambda: self.store.ui),
+                    HelpScreen(self._theme_styles, self.painter, self.modes, lambda: self.store.ui),
                     self.keyboard.run_help_entry,
                 )
-            case "shell":
-                self._suspender.suspend()
             case "themes":
                 self._theming.open_picker()
             case _:
-                self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
+                self.push_screen(self.modes.load_overlay(name)(self._theme_styles, self.painter, *arguments))
                 self._request_immediate_frame()
+
+    def suspend_to_shell(self) -> None:
+        self._suspender.suspend()
 
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str) -> None:
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
@@ -375,6 +378,7 @@ class FaultlineApp(App[None]):
         self.run_worker(guarded(), name=name, group="background", exit_on_error=False)
 
     def focused_pane(self) -> str:
+        """Return the name of the focused pane."""
         screen = self._screens.get(self.store.ui.screen)
         panes = screen.shown_panes() if screen is not None else ()
         return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""
@@ -402,5 +406,6 @@ class FaultlineApp(App[None]):
             self.request_quit()
 
     def pane_count(self) -> int:
+        """Return the number of panes on the current screen, including those that a small terminal hides."""
         screen = self._screens.get(self.store.ui.screen)
         return len(screen.shown_panes()) if screen is not None else 1

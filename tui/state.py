@@ -4,8 +4,7 @@
 everywhere, such as the focused pane.
 
 A *mode* is a feature of the dashboard, such as the lab or the debugger. Each mode keeps its own selections in a
-subclass of `ModeState`, and `UiState` holds at most one instance of each. For example, `ui.of(LabState).cursor` is the
-lab's selected node.
+subclass of `ModeState`. For example, `ui.mode_state(LabState).cursor` is the lab's selected node.
 """
 
 from __future__ import annotations
@@ -68,8 +67,7 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        kind: The key of the prompt's handler in `Controller.prompts`. The kind "/", and any kind that ends in ":",
-            takes a line of text. Other kinds take a single key.
+        kind: The key of the prompt's handler in `Controller.prompts`. It also determines `is_line`.
         value: The text entered so far.
         preview: The effect of the current input, or its possible completions.
         caret_index: The caret's index in `value`, or -1 for the end.
@@ -86,7 +84,7 @@ class Prompt(msgspec.Struct, frozen=True):
 
     @property
     def is_line(self) -> bool:
-        """Whether the prompt takes a line of text instead of a single key."""
+        """Whether the prompt takes a line of text instead of a single key: its kind is "/" or ends in ":"."""
         return self.kind == "/" or self.kind.endswith(":")
 
     @property
@@ -127,19 +125,19 @@ class UiState(msgspec.Struct, frozen=True):
             in other panes.
         zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
-        armed: Whether keys may inject faults.
+        armed: Whether keys may inject faults. The user turns this off as a safety lock.
         observer: Whether this client is read-only.
         presenting: Whether the dashboard is laid out for showing to an audience.
-        pressed: The most recent keys with their labels, which are shown while `presenting` is set.
-        mode: The session's label, "LIVE" or "REPLAY". Despite its name, it is unrelated to the dashboard's modes.
+        recent_keys: The latest key presses with their labels, which are shown while `presenting` is set.
+        session_label: "LIVE" or "REPLAY".
         speed: The speed of a replay.
         paused: Whether a replay is paused.
         status: The last command and its response.
         has_lab: Whether the session has a lab or a recording of one.
-        waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.
+        pending_badge: The title bar's label for background work that waits for the user, or "".
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
-        records: The `ModeState` instances. Read one with `of`, and replace it with `updated` or `changed`.
+        mode_states: At most one instance of each `ModeState` subclass.
     """
 
     screen: str = HOME_SCREEN
@@ -166,24 +164,24 @@ class UiState(msgspec.Struct, frozen=True):
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 
-    def of(self, kind: type[_S]) -> _S:
-        """Return the `ModeState` of type `kind`, with default values if it was never set."""
-        for record in self.records:
-            if isinstance(record, kind):
-                return record
-        return kind()
+    def of(self, state_type: type[_S]) -> _S:
+        """Return a mode's state, with default values if it was never set."""
+        for state in self.records:
+            if isinstance(state, state_type):
+                return state
+        return state_type()
 
-    def updated(self, record: ModeState) -> UiState:
-        """Return a copy in which `record` replaces the whole `ModeState` of its type, or `self` if they are equal."""
-        kind = type(record)
-        if record == self.of(kind):
+    def updated(self, state: ModeState) -> UiState:
+        """Return a copy with a mode's whole state replaced, or `self` if nothing changes."""
+        state_type = type(state)
+        if state == self.of(state_type):
             return self
         # Omit defaults and sort the rest, so that equal states compare equal whatever their history.
-        records = [other for other in self.records if not isinstance(other, kind)]
-        if record != kind():
-            records.append(record)
-        return replace(self, records=tuple(sorted(records, key=lambda each: type(each).__name__)))
+        states = [other for other in self.records if not isinstance(other, state_type)]
+        if state != state_type():
+            states.append(state)
+        return replace(self, records=tuple(sorted(states, key=lambda each: type(each).__name__)))
 
-    def changed(self, kind: type[ModeState], **fields: object) -> UiState:
-        """Return a copy in which only the given `fields` of the `ModeState` of type `kind` are replaced."""
-        return self.updated(replace(self.of(kind), **fields))
+    def changed(self, state_type: type[ModeState], **fields: object) -> UiState:
+        """Return a copy with the given fields of a mode's state replaced."""
+        return self.updated(replace(self.of(state_type), **fields))

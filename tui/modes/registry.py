@@ -1,4 +1,8 @@
-"""The list of built-in modes. Register a new mode here."""
+"""Lists the dashboard's modes. Register a new mode here.
+
+A *mode* is one feature of the dashboard, such as the lab or the debugger, with its own screens and keys. Each function
+also takes `extra` modes to add. An extra mode replaces a listed one of the same name.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +19,20 @@ from tui.shell.mode_set import ModeSet
 
 
 def load_modes(*extra: Mode[Any]) -> ModeSet:
-    """Return the built-in modes and `extra`. An extra mode replaces the built-in one of the same name.
-
-    The lab mode comes first, which makes it the home mode: its controller always runs. The help lists the keys of later
-    modes before those of earlier ones.
-    """
+    """Return the modes for a lab of faultline's built-in nodes."""
+    # The first mode is the home mode, whose controller always runs. The help lists the keys of later modes first.
     return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
 
 
 def load_own_modes(*extra: Mode[Any]) -> ModeSet:
-    """Return the modes for a lab of user-supplied nodes, which replace the built-in ones, and `extra`."""
+    """Return the modes for a lab whose nodes the user wrote (`faultline own`)."""
     from tui.modes.own.mode import OwnMode, OwnTimelineMode  # the built-in lab never needs them
 
     return ModeSet((OwnMode(), OwnTimelineMode(), *extra))
 
 
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
-    """Return the modes for the kind of lab that `view` shows, and `extra`."""
+    """Return the modes for the kind of lab that `view` shows: built-in nodes, user-written nodes or real servers."""
     if view.servers:
         from tui.modes.own.servers.mode import ServersMode
 

@@ -1,7 +1,9 @@
 """`Controller`, which handles a mode's input and background work, and `Context`, its access to the dashboard.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`). The *shell* is the
-code that all modes share. Every method of `Controller` has a default, so a mode overrides only what it needs.
+A *mode* is one feature of the dashboard, such as the lab or the debugger, and the *shell* is the code that all modes
+share. The *store* holds the data on screen. The *session* is the connection to a running cluster or a recording.
+
+Every method of `Controller` has a default, so a mode overrides only what it needs.
 """
 
 from __future__ import annotations
@@ -169,7 +171,7 @@ class Controller:
         return QuitNotice()
 
     def resync(self) -> None:
-        """Recover from a gap in the session's events after the dashboard was suspended."""
+        """Refresh any state that is derived from events, after some were missed during a suspension."""
 
     async def close(self) -> None:
         """Stop all background work. Called after the screen has closed."""
@@ -199,7 +201,7 @@ class Context:
         return [self._controllers[mode.name] for mode in self.modes.modes if mode.name in self._controllers]
 
     def controller(self, kind: type[Mode[_C]]) -> _C:
-        """Return the controller of the registered mode of this class."""
+        """Return the controller of the registered mode of this class, creating it if necessary."""
         registered: Mode[_C] = next(mode for mode in self.modes.modes if mode.name == kind.name)
         return self.controller_of(registered)
 

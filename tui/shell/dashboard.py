@@ -21,12 +21,8 @@ class Dashboard(Protocol):
     def submit(self, text: str) -> None:
         """Send a command. Its response arrives later as an event."""
 
-    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """Ask the user to confirm a command, and call `on_confirm` if the user does.
-
-        `text` is the command, and `sentence` is the warning to show. `typed` is a word that the user must type to
-        confirm, or "" if none is required.
-        """
+    def confirm(self, command: str, warning: str, confirmation_word: str, on_confirm: Callable[[], None], /) -> None:
+        """Ask the user to confirm a command, by typing `confirmation_word` unless that is empty."""
 
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         """Show a toast. `bad` marks it as an error."""
@@ -36,18 +32,17 @@ class Dashboard(Protocol):
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
         """Run `work` in the background. If it raises `FaultlineError`, show the error as a toast."""
 
-    def open(self, what: str, *arguments: object) -> None:
-        """Open the overlay called `what`: "help", "palette", "themes", or one that a mode declares.
+    def open(self, name: str, /, *arguments: object) -> None:
+        """Open a dialog: "help", "palette", "themes", or a mode's overlay, whose constructor receives `arguments`."""
 
-        The constructor of a mode's overlay receives `arguments`. The special name "shell" opens no overlay: it suspends
-        the dashboard and returns to the user's shell.
-        """
+    def suspend_to_shell(self) -> None:
+        """Suspend the dashboard and return to the user's shell."""
 
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
         """Call `callback` every `interval` seconds."""
 
     def request_frame(self) -> None:
-        """Repaint soon, after a change outside the store."""
+        """Repaint soon. A change to the `Store` does this automatically."""
 
     def copy(self, what: str) -> None:
         """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""
@@ -56,10 +51,10 @@ class Dashboard(Protocol):
         """Quit, after confirmation if that would stop a lab or a run."""
 
     def pane_count(self) -> int:
-        """Return the number of panes on the current screen."""
+        """Return the number of panes on the current screen, including those that a small terminal hides."""
 
     def focused_pane(self) -> str:
         """Return the name of the focused pane."""
 
     def row_panes(self, name: str) -> Sequence[PaneSize]:
-        """Return the visible panes that are called `name`. There is at most one."""
+        """Return the sizes of the visible panes with this name."""

@@ -25,28 +25,31 @@ class HelpScreen(Overlay):
     The overlay's result is the action of the entry that the user chose, or "" if the user chose none.
     """
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter, modes: ModeSet, ui: Callable[[], UiState]) -> None:
-        super().__init__(sheet, painter)
+    def __init__(
+        self, theme_styles: ThemeStyles, painter: Painter, modes: ModeSet, get_ui: Callable[[], UiState]
+    ) -> None:
+        super().__init__(theme_styles, painter)
         self._mode_set = modes
-        self._ui = ui
+        self._get_ui = get_ui
         self._query = ""
         self._selected = 0
         self._shows_legend = False
         self._follows_selection = True
         # In a demo, the help may have been opened by mistake, so the mode's keys close it and / starts a search.
-        self._is_searching = not modes.current(ui()).for_audience
+        self._is_searching = not modes.current(get_ui()).for_audience
 
     def _entries(self) -> list[HelpEntry]:
-        return help_entries(self._mode_set, self._ui(), self._query)
+        return help_entries(self._mode_set, self._get_ui(), self._query)
 
     def head(self, ui: UiState) -> Row:
+        """Return the title and the search query."""
         title = ("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
         if self._query:
             return (title, ("search ", "dim"), (self._query, "accent"), (" ", "caret"))
         return (title, ("type to search" if self._is_searching else "/ to search", "dim"))
 
-    def foot(self, below: int) -> Row:
-        more: Row = (("↑↓ ", "key"), (f"{below} more  ", "dim")) if below > 0 else ()
+    def foot(self, rows_below: int) -> Row:
+        more: Row = (("↑↓ ", "key"), (f"{rows_below} more  ", "dim")) if rows_below > 0 else ()
         run: Row = (("enter ", "key"), ("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
         return (
             *more,
@@ -58,6 +61,7 @@ class HelpScreen(Overlay):
         )
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        """Return the legend, or the matching keys. Scroll so that the selected key is visible."""
         legend = self._mode_set.current(ui).help(ui).legend
         if self._shows_legend:
             return layout.legend_rows(legend, ui, self._query, width)
@@ -83,20 +87,20 @@ class HelpScreen(Overlay):
             case "slash" if not self._is_searching:
                 self._is_searching = True
             case key if not self._is_searching and key not in ("up", "down", "home", "end"):
-                if self._mode_set.for_key(key, self._ui()) is not None:
+                if self._mode_set.for_key(key, self._get_ui()) is not None:
                     self.dismiss("")
             case "enter":
                 if not self._shows_legend and (entries := self._entries()):
                     self.dismiss(entries[min(self._selected, len(entries) - 1)].action)
             case "up" | "down" | "pageup" | "pagedown" | "home" | "end":
-                self._move(event.key)
+                self._move_selection_or_scroll(event.key)
             case "backspace":
-                self._search(self._query[:-1])
+                self._set_query(self._query[:-1])
             case _ if event.is_printable and event.character and "+" not in event.key:  # alt+q is not a letter
-                self._search(self._query + event.character)
+                self._set_query(self._query + event.character)
         self.post_message(self.Turned())
 
-    def _search(self, query: str) -> None:
+    def _set_query(self, query: str) -> None:
         """Set the search query.
 
         Users often start a search with "/", so a leading "/" is removed. A lone "/" is kept and searches for that key.
@@ -105,7 +109,8 @@ class HelpScreen(Overlay):
         self._selected = self._top = 0
         self._follows_selection = True
 
-    def _move(self, key: str) -> None:
+    def _move_selection_or_scroll(self, key: str) -> None:
+        """Handle an arrow or page key: move the selection in the list of keys, or scroll the legend."""
         page = max(1, self.query_one(RowPane).content_height // 2)
         far = 1_000
         by = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -far, "end": far}[key]

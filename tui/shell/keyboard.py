@@ -1,8 +1,8 @@
 """Dispatches key presses: to the open prompt if there is one, otherwise to the action that the key is bound to.
 
 An *action* is a named operation that a key can trigger. The *shell's* actions, such as help and quit, are shared by all
-modes (dashboard features). `Keyboard.do` is the only entry point for actions, whether they come from a key, a click,
-the command palette or the help.
+modes (dashboard features). `Keyboard.run_action` is the only entry point for actions, whether they come from a key, a
+click, the command palette or the help.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class Keyboard:
             "zoom": lambda: self._store.dispatch(r.FlagToggled("zoom")),
             "present": lambda: self._store.dispatch(r.FlagToggled("presenting")),
             "palette": lambda: dashboard.open("palette"),
-            "shell": lambda: dashboard.open("shell"),
+            "shell": lambda: dashboard.suspend_to_shell(),
             "themes": lambda: dashboard.open("themes"),
             "help": lambda: dashboard.open("help"),
             "copy-row": lambda: dashboard.copy("row"),

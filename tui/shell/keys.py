@@ -1,15 +1,17 @@
 """The keys that all modes share, such as help and quit.
 
-Each key belongs to a *scope*. A mode enables the keys of a scope by returning its name from `Mode.scopes`.
+Each key belongs to a *scope*, and `Mode.scopes` returns the scopes that are enabled. Most modes enable all of these:
 
-| Scope     | Keys                                                      |
-|-----------|-----------------------------------------------------------|
-| "global"  | Help, theme and suspend                                   |
-| "general" | Copy, command palette and quit                            |
-| "rows"    | Up, down, page up and page down                           |
-| "panes"   | Next and previous pane, zoom, newest line and back        |
-| "present" | Presentation mode                                         |
-| "tabs"    | The keys that switch screens, and `!` (declared by modes) |
+| Scope     | Keys                                                               |
+|-----------|--------------------------------------------------------------------|
+| "global"  | Help, theme and suspend. Even the demo enables these.              |
+| "tools"   | Copy, command palette and quit                                     |
+| "rows"    | Up, down, page up and page down                                    |
+| "panes"   | Next and previous pane, zoom, newest line and back                 |
+| "present" | Presentation mode                                                  |
+| "tabs"    | Switching screens, and `!` to lock the keys that inject faults     |
+
+The keys of "tabs" are declared by the modes, not here.
 """
 
 from __future__ import annotations
@@ -18,11 +20,12 @@ from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 
 SHELL_SCOPES = frozenset({"global", "general", "rows", "panes", "present", "tabs"})
-# The help heading of each action group.
+# The help heading for each value of `Action.group`.
 TOPICS = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
-# A footer key of this priority is shown only if all other keys and the group separators fit.
+# Footer priorities start at 0, the highest, and a narrow footer drops the lowest first. A key with the lowest priority
+# is shown only if all other keys and the separators fit.
 LOWEST_PRIORITY = 10
-# The last group of keys in a typical footer: action names and their priorities. A narrow footer keeps low numbers.
+# The keys at the right end of a typical footer, as action name -> priority.
 GENERAL_KEYS = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}
 
 ACTIONS = (

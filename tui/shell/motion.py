@@ -5,8 +5,8 @@ the same view until the pane's update period has passed. For example, in a clust
 a cell for each pair of nodes) gets a new view only twice a second.
 
 Invariants:
-- A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
-- A change to the set of nodes, or a lab that freezes or stops, is shown immediately, because it affects what keys do.
+- A throttled update is delayed, never dropped. `has_delayed_update` signals that another frame is needed.
+- An *urgent* change is never delayed. It affects what keys do: a node joins or leaves, or the lab freezes or stops.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from tui.shell.mode_set import ModeSet
 
 # With reduced motion, the update period of all panes except charts. A flash takes two updates (on and off), so four
 # updates a second stay below the WCAG 2.3.1 limit of three flashes a second.
-METRICS_PERIOD_S = 0.25
-CHARTS_PERIOD_S = 1.0  # with reduced motion, the update period of charts
+REDUCED_MOTION_PERIOD_S = 0.25
+REDUCED_MOTION_CHART_PERIOD_S = 1.0
 TIMER_TOLERANCE_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_PERIOD_S = 0.5
 LARGE_CLUSTER_NODES = 20
 
 
-class Motion:
+class PaneThrottle:
     """The default throttle, which slows only the matrices of large clusters. `now` returns the time in seconds."""
 
     def __init__(self, now: Callable[[], float], modes: ModeSet) -> None:
@@ -45,7 +45,7 @@ class Motion:
         if last is view:
             return view
         now_s = self._now()
-        if last is None or now_s - since_s >= period_s - TIMER_TOLERANCE_S or self.has_urgent_change(last, view):
+        if last is None or now_s - since_s >= period_s - TIMER_TOLERANCE_S or self.needs_immediate_update(last, view):
             self._last_shown[period_s, type(view)] = now_s, view
             return view
         self.has_delayed_update = True
@@ -60,26 +60,27 @@ class Motion:
         )
         return MATRICES_PERIOD_S if many else 0.0
 
-    def has_urgent_change(self, previous: View, view: View) -> bool:
-        """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
+    def needs_immediate_update(self, previous: View, view: View) -> bool:
+        """Return whether to skip the wait: after an urgent change and, in this throttle, after a new log line."""
         log_changed = (
             isinstance(previous, ClusterView) and isinstance(view, ClusterView) and previous.log is not view.log
         )
         return log_changed or _urgent_parts(previous) != _urgent_parts(view)
 
 
-class ReducedMotion(Motion):
+class ReducedMotionThrottle(PaneThrottle):
     """The throttle for the setting `motion = "reduced"`. It slows all panes, even after a key press."""
 
     def period_s(self, pane: str, view: View) -> float:
-        return CHARTS_PERIOD_S if pane in self._modes.animated_panes else METRICS_PERIOD_S
+        return REDUCED_MOTION_CHART_PERIOD_S if pane in self._modes.animated_panes else REDUCED_MOTION_PERIOD_S
 
-    def has_urgent_change(self, previous: View, view: View) -> bool:
+    def needs_immediate_update(self, previous: View, view: View) -> bool:
+        """Return whether there is an urgent change."""
         return _urgent_parts(previous) != _urgent_parts(view)
 
 
 def _urgent_parts(view: View) -> tuple[object, ...]:
-    """Return the parts of a view that are never throttled."""
+    """Return the parts of a view whose change is urgent."""
     if isinstance(view, ClusterView):
         return tuple(view.nodes), view.frozen, view.closed
     return view.urgent_parts()

@@ -33,9 +33,10 @@ ROWS_MAX = 400  # the most rows of text that an overlay is expected to have
 
 
 class Overlay(CompleteFrames, ModalScreen[str]):
-    """A scrollable pane over the current screen. Subclasses implement `text`.
+    """A scrollable pane over the current screen. Subclasses implement `render_rows`.
 
-    An overlay may show one *item* of a list at a time, such as the details of one node out of several.
+    An overlay may show one *item* of a list at a time, such as the details of one node out of several. Its base class
+    `CompleteFrames` keeps it from flickering when it opens.
 
     Attributes:
         LETS_KEYS_THROUGH: Whether a key that the overlay does not use closes it and is forwarded to the screen below.
@@ -46,14 +47,14 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     LETS_KEYS_THROUGH = False
 
     class Turned(Message):
-        """The user scrolled or switched items, so the overlay must be repainted.
+        """The overlay's content or scroll position has changed."""
 
-        `by` is 1 for the next item, -1 for the previous one, or 0 after scrolling.
-        """
+    class ItemSwitched(Message):
+        """The user asked for the next item (`offset` is 1) or the previous one (-1)."""
 
-        def __init__(self, by: int = 0) -> None:
+        def __init__(self, offset: int) -> None:
             super().__init__()
-            self.by = by
+            self.offset = offset
 
     class Copied(Message):
         """The user asked to copy the overlay's text."""
@@ -62,21 +63,21 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             super().__init__()
             self.text = text
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter) -> None:
+    def __init__(self, theme_styles: ThemeStyles, painter: Painter) -> None:
         super().__init__()
-        self._sheet = sheet
+        self._theme_styles = theme_styles
         self._painter = painter
         self._top = 0
         self._full_text: str | None = None  # the full text; None until the first frame
         self._is_copy_pending = False
 
     def compose(self) -> ComposeResult:
-        yield RowPane("overlay", self._sheet, framed=True)
+        yield RowPane("overlay", self._theme_styles, framed=True)
 
-    def restyle(self, sheet: ThemeStyles) -> None:
-        """Apply the styles of a new theme, `sheet`."""
-        self._sheet = sheet
-        self.query_one(RowPane).restyle(sheet)
+    def restyle(self, theme_styles: ThemeStyles) -> None:
+        """Apply a new theme."""
+        self._theme_styles = theme_styles
+        self.query_one(RowPane).restyle(theme_styles)
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Return all rows, including those that are scrolled out of view."""
@@ -86,12 +87,12 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         """Return the heading for the top border."""
         return ((self.TITLE_TEXT, "title"),)
 
-    def foot(self, below: int) -> Row:
-        """Return the key hints for the bottom border. `below` is the number of rows below the visible ones."""
+    def foot(self, rows_below: int) -> Row:
+        """Return the key hints for the bottom border."""
         back: Row = (("esc ", "key"), ("back", "dim"))
-        if not self._top and below <= 0:
+        if not self._top and rows_below <= 0:
             return back
-        return (("↑↓ ", "key"), (f"{below} more below   " if below > 0 else "end   ", "dim"), *back)
+        return (("↑↓ ", "key"), (f"{rows_below} more below   " if rows_below > 0 else "end   ", "dim"), *back)
 
     def repaint(self, view: View, ui: UiState) -> int:
         """Paint the rows at the current scroll position. Return the number of changed lines."""
@@ -124,10 +125,10 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         elif event.key in ("y", "Y"):
             event.stop()
             self._copy()
-        elif by := self.item_keys().get(event.key):
+        elif offset := self.item_keys().get(event.key):
             event.stop()
             self._top = 0
-            self.post_message(self.Turned(by))
+            self.post_message(self.ItemSwitched(offset))
         elif event.key in ("up", "down", "pageup", "pagedown", "home", "end", "j", "k"):
             event.stop()
             page = max(1, self.query_one(RowPane).content_height - 2)
@@ -146,7 +147,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in FORWARDED_CONTROL_KEYS):
             event.stop()
             self.dismiss()  # the key may open a prompt on the screen below
-            self.app.post_message(ModeScreen.Pressed(event.key, event.character or ""))
+            self.app.post_message(ModeScreen.KeyPressed(event.key, event.character or ""))
 
     def closing_keys(self) -> tuple[str, ...]:
         """Return further keys that close the overlay, usually the one that opened it."""
@@ -162,7 +163,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self.post_message(self.Turned())
 
 
-def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
+def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.KeyPressed) -> bool:
     """Send a key press to the topmost screen, `top`, if that is an overlay. Return whether the key was sent.
 
     A key can reach the screen below while an overlay is still opening. This happens, for example, if the user presses
@@ -175,46 +176,44 @@ def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
 
 
 class ConfirmScreen(ModalScreen[bool]):
-    """Asks the user to confirm a command.
-
-    `text` is the command, and `sentence` is the warning to show. `typed` is a word that the user must type to confirm,
-    or "" if none is required.
-    """
+    """Asks the user to confirm a command: by typing `confirmation_word` or, if that is empty, by pressing a key."""
 
     AUTO_FOCUS = None
 
-    def __init__(self, text: str, sentence: str, typed: str = "") -> None:
+    def __init__(self, command: str, warning: str, confirmation_word: str = "") -> None:
         super().__init__()
-        self._text = text
-        self._sentence = sentence
-        self._typed = typed
+        self._command = command
+        self._warning = warning
+        self._confirmation_word = confirmation_word
 
     def compose(self) -> ComposeResult:
         with Vertical(id="dialog"):
-            yield Static(self._text, id="what", markup=False)
-            yield Static(self._sentence, id="sentence", markup=False)
-            if self._typed:
-                yield Static(f"Type {self._typed} to confirm:", id="ask", markup=False)
+            yield Static(self._command, id="what", markup=False)
+            yield Static(self._warning, id="sentence", markup=False)
+            if self._confirmation_word:
+                yield Static(f"Type {self._confirmation_word} to confirm:", id="ask", markup=False)
                 yield Input(id="line", max_length=200)
             with Horizontal(id="buttons"):
-                yield Button("esc  Cancel" if self._typed else "esc n  Cancel", id="cancel", variant="primary")
                 yield Button(
-                    "enter  Confirm" if self._typed else "y  Confirm",
+                    "esc  Cancel" if self._confirmation_word else "esc n  Cancel", id="cancel", variant="primary"
+                )
+                yield Button(
+                    "enter  Confirm" if self._confirmation_word else "y  Confirm",
                     id="go",
                     variant="error",
-                    disabled=bool(self._typed),
+                    disabled=bool(self._confirmation_word),
                 )
             yield Static("", id="other", markup=False)
 
     def on_mount(self) -> None:
         # Enter must not confirm by accident: it either presses Cancel or is ignored until the input matches.
-        self.query_one("#line" if self._typed else "#cancel").focus()
+        self.query_one("#line" if self._confirmation_word else "#cancel").focus()
 
     def on_input_changed(self, event: Input.Changed) -> None:
-        self.query_one("#go", Button).disabled = event.value.strip() != self._typed
+        self.query_one("#go", Button).disabled = event.value.strip() != self._confirmation_word
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        if event.value.strip() == self._typed:
+        if event.value.strip() == self._confirmation_word:
             self.dismiss(True)
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
@@ -227,7 +226,7 @@ class ConfirmScreen(ModalScreen[bool]):
         elif event.key in ("left", "right") and not isinstance(self.focused, Input):
             event.stop()
             self.focus_next(Button) if event.key == "right" else self.focus_previous(Button)
-        elif event.key in ("y", "n") and not self._typed:
+        elif event.key in ("y", "n") and not self._confirmation_word:
             event.stop()
             self.dismiss(event.key == "y")
         elif event.is_printable and not isinstance(self.focused, Input):

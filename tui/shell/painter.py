@@ -1,10 +1,10 @@
-"""`Painter`: computes the rows of a pane by calling its selector.
+"""`Painter`: computes the rows of a pane by calling its renderer.
 
-A selector is the pure function `rows(view, ui, width, height)` of the module that `Mode.panes` names.
+A renderer is the pure function `rows(view, ui, width, height)` of the module that `Mode.panes` names.
 
 Invariants:
-- A selector is never called twice in a row with the same arguments.
-- A selector that raises shows one error line in its own pane and is reported once. Other panes are unaffected.
+- A renderer is never called twice in a row with the same arguments.
+- A renderer that raises shows one error line in its own pane and is reported once. Other panes are unaffected.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import msgspec
 from cluster.telemetry.view import ClusterView
 from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet, Selector
-from tui.shell.motion import Motion
+from tui.shell.motion import PaneThrottle
 from tui.shell.privacy import redact_view
 from tui.state import Row, UiState
 
@@ -32,14 +32,14 @@ class Pane(msgspec.Struct, frozen=True):
 
 
 class Painter:
-    """Calls and memoizes selectors, and collects the tracebacks of failed ones in `tracebacks`."""
+    """Calls and memoizes renderers, and collects the tracebacks of failed ones in `tracebacks`."""
 
     def __init__(
-        self, modes: ModeSet, selectors: dict[str, Selector] | None = None, motion: Motion | None = None
+        self, modes: ModeSet, selectors: dict[str, Selector] | None = None, throttle: PaneThrottle | None = None
     ) -> None:
         self.modes = modes
-        self._selectors = dict(selectors or {})
-        self._motion = motion
+        self._renderers = dict(selectors or {})
+        self._throttle = throttle
         self._last: dict[str, tuple[tuple[Any, ...], list[Row]]] = {}
         self.tracebacks: dict[str, str] = {}
 
@@ -47,24 +47,24 @@ class Painter:
         """Return at most `height` rows for the pane called `name`."""
         if not name or width <= 0 or height <= 0:
             return []
-        if self._motion is not None:
-            view = self._motion.view_to_paint(name, view)
+        if self._throttle is not None:
+            view = self._throttle.view_to_paint(name, view)
         arguments = (view, ui, width, height)
         if name in self._last:
             (last_view, last_ui, *last_size), rows = self._last[name]
             if last_view is view and last_ui is ui and last_size == [width, height]:
                 return rows
-        rows = self._call_selector(name, *arguments)
+        rows = self._call_renderer(name, *arguments)
         self._last[name] = (arguments, rows)
         return rows
 
-    def _call_selector(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
+    def _call_renderer(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         try:
-            if name not in self._selectors:
-                self._selectors[name] = self.modes.load_selector(name)
+            if name not in self._renderers:
+                self._renderers[name] = self.modes.load_selector(name)
             if ui.presenting and isinstance(view, ClusterView):
                 view = redact_view(view)
-            return list(self._selectors[name](view, ui, width, height))
+            return list(self._renderers[name](view, ui, width, height))
         except Exception as error:  # noqa: BLE001 - a bug in one pane must not stop the dashboard or the cluster
             if name not in self.tracebacks and len(self.tracebacks) < TRACEBACKS_MAX:
                 self.tracebacks[name] = "".join(traceback.format_exception(error))

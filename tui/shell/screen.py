@@ -48,7 +48,7 @@ class ModeScreen(CompleteFrames):
     """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`."""
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # The keys in `Mode.panes` of the modules that draw the title bar, the summary bar and the narration.
+    # The IDs (keys of `Mode.panes`) of the modules that draw the title bar, the summary bar and the narration.
     TITLE = ""
     SUMMARY = ""
     NARRATOR = ""
@@ -59,7 +59,7 @@ class ModeScreen(CompleteFrames):
     ALLOW_SELECT = False
     AUTO_FOCUS = None
 
-    class Pressed(Message):
+    class KeyPressed(Message):
         """A key press or paste, for the app to dispatch."""
 
         def __init__(self, key: str, character: str) -> None:
@@ -67,9 +67,9 @@ class ModeScreen(CompleteFrames):
             self.key = key
             self.character = character
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter) -> None:
+    def __init__(self, theme_styles: ThemeStyles, painter: Painter) -> None:
         super().__init__()
-        self._sheet = sheet
+        self._theme_styles = theme_styles
         self._painter = painter
         self._preview_lines = 0  # the height of an enlarged preview, or 0
         self._layout_key: tuple[object, ...] = ()
@@ -94,17 +94,17 @@ class ModeScreen(CompleteFrames):
         raise NotImplementedError
 
     def _create_bar(self, name: str) -> RowPane:
-        return RowPane(name, self._sheet)
+        return RowPane(name, self._theme_styles)
 
     def framed(self, name: str, classes: str = "") -> RowPane:
         """Create a pane with a border."""
-        return RowPane(name, self._sheet, framed=True, classes=classes)
+        return RowPane(name, self._theme_styles, framed=True, classes=classes)
 
-    def restyle(self, sheet: ThemeStyles) -> None:
+    def restyle(self, theme_styles: ThemeStyles) -> None:
         """Apply a new theme."""
-        self._sheet = sheet
+        self._theme_styles = theme_styles
         for pane in self.query(RowPane):
-            pane.restyle(sheet)
+            pane.restyle(theme_styles)
 
     def shown_panes(self) -> tuple[Pane, ...]:
         """Return the panes that exist at the current size, in tab order."""
@@ -187,7 +187,7 @@ class ModeScreen(CompleteFrames):
             self.lay_out_now()
 
     def item_count(self, view: View) -> int:
-        """Return the number of items that the panes must have room for. The default is the number of nodes."""
+        """Return the number of items, such as nodes, on which the pane sizes depend."""
         return len(view.nodes) if isinstance(view, ClusterView) else 0
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
@@ -250,11 +250,11 @@ class ModeScreen(CompleteFrames):
             event.stop()
             event.prevent_default()
             self.post_message(
-                self.Pressed(event.key, event.character if event.character and event.is_printable else "")
+                self.KeyPressed(event.key, event.character if event.character and event.is_printable else "")
             )
 
     def on_paste(self, event: events.Paste) -> None:
-        self.post_message(self.Pressed("paste", event.text))
+        self.post_message(self.KeyPressed("paste", event.text))
 
 
 def _too_small_rows(width: int, height: int) -> list[Row]:

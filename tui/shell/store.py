@@ -1,9 +1,9 @@
 """`Store`: holds the data that the dashboard displays, and notifies listeners when it changes.
 
 The store holds three kinds of immutable value:
-- The *cluster view*: the state of the cluster. It changes only through `feed` and `jump`.
+- The *cluster view*: the state of the cluster.
 - The *UI state*: what the user has selected.
-- A *mode view* for each dashboard feature (mode) that has data of its own. It changes only through `publish`.
+- A *mode view* for each dashboard feature (mode) that has data of its own.
 
 A change can make the UI state invalid, for example when the selected node leaves the cluster. Functions called
 *reconcilers* correct it before the listeners are notified, so painting never has to repair a selection.
@@ -45,7 +45,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
         message: The text of the response.
         undoable: Whether the command started a fault that the undo key can end.
         informative: Whether `message` is worth showing even on success, such as the value that a read returned.
-        names_command: Whether `message` repeats the command on success, so that it can be shown alone.
+        message_includes_command: Whether a successful `message` repeats the command, and so can be shown alone.
     """
 
     command: str
@@ -53,12 +53,12 @@ class CommandResponse(msgspec.Struct, frozen=True):
     message: str
     undoable: bool
     informative: bool
-    names_command: bool = False
+    message_includes_command: bool = False
 
     @property
     def line(self) -> str:
         """The text for the status row: the command, its response, or both."""
-        if self.ok and self.names_command:
+        if self.ok and self.message_includes_command:
             return self.message
         return f"{self.command}: {self.message}" if self.message and (self.informative or not self.ok) else self.command
 
@@ -80,14 +80,14 @@ class Store:
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
 
-    def get(self, kind: type[_V]) -> _V:
+    def get(self, view_type: type[_V]) -> _V:
         """Return a mode's view, which is empty until the mode publishes one."""
-        if kind not in self._mode_views:
-            self._mode_views[kind] = kind()
-        return cast("_V", self._mode_views[kind])
+        if view_type not in self._mode_views:
+            self._mode_views[view_type] = view_type()
+        return cast("_V", self._mode_views[view_type])
 
     def add_reconciler(self, reconciler: Reconciler) -> None:
-        """Apply `reconciler(before, ui)` to the UI state now and after every change."""
+        """Apply `reconciler` to the UI state now and after every change."""
         self._reconcilers.append(reconciler)
         self.ui = reconciler(self.ui, self.ui)
 
@@ -161,8 +161,8 @@ class Store:
         undoable = verb is not None and verb.lasts and event.ok
         asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
-        names_command = verb is not None and verb.group == "messages"
-        return CommandResponse(text, event.ok, event.answer, undoable, asked, names_command)
+        message_includes_command = verb is not None and verb.group == "messages"
+        return CommandResponse(text, event.ok, event.answer, undoable, asked, message_includes_command)
 
     def _reconcile(self, ui: UiState) -> UiState:
         for reconciler in self._reconcilers:

@@ -18,11 +18,13 @@ from tests.tui.sample_raft_gossip import fifty
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import load_config
-from tui.shell.motion import Motion, ReducedMotion
+from tui.shell.motion import PaneThrottle, ReducedMotionThrottle
 from tui.state import UiState
 
 
-def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, view: ClusterView | None = None) -> int:
+def changes(
+    pane: str, frames_per_s: int, kind: type[PaneThrottle] = ReducedMotionThrottle, view: ClusterView | None = None
+) -> int:
     """Count the updates of a pane over ten seconds in which every frame has a new view."""
     now_s, view, seen = 0.0, view or views.healthy(), list[ClusterView]()
     reduced = kind(lambda: now_s, MODES)
@@ -43,12 +45,12 @@ def test_metrics_update_four_times_a_second_and_charts_once() -> None:
 
 def test_large_matrices_update_at_the_report_rate() -> None:
     many = fifty()
-    assert changes("phi", 12, Motion, many) == 20
-    assert changes("nodes", 12, Motion, many) == changes("phi", 12, Motion) == 120
+    assert changes("phi", 12, PaneThrottle, many) == 20
+    assert changes("nodes", 12, PaneThrottle, many) == changes("phi", 12, PaneThrottle) == 120
 
 
 def test_new_events_bypass_the_matrix_throttle() -> None:
-    motion, view = Motion(lambda: 0.0, MODES), fifty()
+    motion, view = PaneThrottle(lambda: 0.0, MODES), fifty()
     assert motion.view_to_paint("phi", view) is view
     told = fold(view, e.SuspicionChanged("n1", view.now_us, "n2", True, 80, "phi", 900_000))
     assert motion.view_to_paint("phi", told) is told
@@ -58,7 +60,7 @@ def test_new_events_bypass_the_matrix_throttle() -> None:
 
 
 def test_freeze_is_shown_immediately() -> None:
-    reduced = ReducedMotion(lambda: 0.0, MODES)
+    reduced = ReducedMotionThrottle(lambda: 0.0, MODES)
     moving = views.healthy()
     assert reduced.view_to_paint("ribbon", moving) is moving
     still = replace(moving, frozen=True)

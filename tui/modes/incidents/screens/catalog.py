@@ -20,7 +20,7 @@ class IncidentsScreen(ModeScreen):
     VIEW = IncidentView
     TITLE = "incident_title"
     SUMMARY = "incident_summary"
-    NARRATOR = "incident_narrator"
+    NARRATOR = "incident_narrator"  # the sentences below the panes that explain the current state
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

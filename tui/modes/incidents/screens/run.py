@@ -52,7 +52,7 @@ class RunScreen(ModeScreen):
     VIEW = IncidentView
     TITLE = "incident_title"
     SUMMARY = "incident_summary"
-    NARRATOR = "incident_narrator"
+    NARRATOR = "incident_narrator"  # the sentences below the panes that explain the current state
     _has_differences = False
     _ascii = False
     _settings_width = 0
