@@ -21,7 +21,7 @@ from tui.modes.demo.runs import DemoRuns, RunSwitcher
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.watchdog import LiveRunWatchdog
 from tui.modes.incidents.reducer import reconcile_selection
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action

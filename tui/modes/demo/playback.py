@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView, with_differences
 
 if TYPE_CHECKING:

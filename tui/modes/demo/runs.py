@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.dashboard import Dashboard

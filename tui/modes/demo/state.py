@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from tui.modes.incidents.variants import BROKEN, FIXED
+from tui.modes.incidents.state import BROKEN, FIXED
 from tui.state import ModeState
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.variants import BROKEN, EXPECTED_VERDICTS
+from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS
 from tui.modes.incidents.view import IncidentView
 
 START_TIMEOUT_S = 10  # how long to wait for a run to start after its step is reached

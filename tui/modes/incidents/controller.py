@@ -25,9 +25,8 @@ from tui.modes.incidents.editor_prompt import EDITOR_PROMPT_KIND, EditorPrompt
 from tui.modes.incidents.reducer import SelectionChanged, VariantChosen, apply_view_change, reconcile_selection
 from tui.modes.incidents.search import SEARCH_PROMPT_KIND, IncidentSearch
 from tui.modes.incidents.setting_values import value_cycle
-from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
+from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, FIXED, SIDES, IncidentState
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
-from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action

@@ -11,7 +11,7 @@ import msgspec
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.demo import DemoSpec
 from scenarios.spec.questions import Questions
-from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, SIDES
 
 
 class CatalogEntry(msgspec.Struct, frozen=True):

@@ -18,7 +18,7 @@ from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import CatalogEntry, IncidentDetails, SettingInfo
-from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, SIDES
 
 
 def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from tui.modes.incidents import keys
-from tui.modes.incidents.variants import BROKEN, FIXED
+from tui.modes.incidents.state import BROKEN, FIXED
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState

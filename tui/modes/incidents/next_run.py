@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from scenarios.run.time_scale import retry_scale
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents.setting_values import displayed_values, editable_values
-from tui.modes.incidents.variants import BROKEN
+from tui.modes.incidents.state import BROKEN
 from tui.modes.incidents.view import IncidentView
 
 

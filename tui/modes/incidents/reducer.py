@@ -12,8 +12,7 @@ from msgspec.structs import replace
 
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.setting_values import displayed_values, value_cycle
-from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
-from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.shell.reducer import ModeChange
 from tui.state import UiState

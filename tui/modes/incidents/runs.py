@@ -42,7 +42,7 @@ from tui.modes.incidents.next_run import (
     partial_fix_to_keep,
     seed_to_reuse,
 )
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 
 SEED_BITS = 16
@@ -52,7 +52,7 @@ STOPPED_EARLY_REASON = "stopped before completion"
 class RunDefaults(msgspec.Struct, frozen=True):
     """The command-line options that apply to every run of a dashboard."""
 
-    seed: int | None = None  # None: random for each pair
+    seed: int | None = None  # None: a random seed, shared by the two variants
     scale: float | None = None  # None: measured from the machine's load when a run starts
     backends: dict[str, tuple[str, ...]] = {}  # the `--backend` options: the URLs of external servers, by kind
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import SettingInfo
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 
 

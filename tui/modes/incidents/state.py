@@ -1,4 +1,4 @@
-"""The UI state of the incidents mode.
+"""The UI state of the incidents mode, and the names of an incident's variants.
 
 An incident has a broken and a fixed *variant*, which differ in their settings. In a *manual run*, the run freezes
 before each of the incident's faults, and the user chooses what to inject.
@@ -6,8 +6,12 @@ before each of the incident's faults, and the user chooses what to inject.
 
 from __future__ import annotations
 
-from tui.modes.incidents.variants import BROKEN
 from tui.state import ModeState
+
+BROKEN = "broken"
+FIXED = "canonical"  # the name in incident specs, run directories and JSON
+SIDES = (BROKEN, FIXED)
+EXPECTED_VERDICTS = {BROKEN: "FAIL", FIXED: "PASS"}
 
 # Values of `UiState.pane` on the run screen. Panes 1 and 2 show the broken and the fixed run.
 TIMELINE_PANE = 3

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import abbreviate_run_state
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 
 

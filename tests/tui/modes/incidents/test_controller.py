@@ -23,8 +23,7 @@ from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action

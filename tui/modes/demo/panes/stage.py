@@ -18,8 +18,7 @@ from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes.run_panel import render_diagram
 from tui.modes.incidents.panes.timeline import DEMO_LEGEND_ENTRIES, render_legend
 from tui.modes.incidents.setting_values import differing_values
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows

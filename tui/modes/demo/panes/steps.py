@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of

@@ -8,8 +8,7 @@ from __future__ import annotations
 from scenarios.records.outcome import format_incident_number
 from tui.modes.incidents.details import CatalogEntry
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around

@@ -29,8 +29,7 @@ from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
 from tui.modes.incidents.panes.run_status import PHASE_LABELS, notable_settings
 from tui.modes.incidents.setting_values import displayed_values, editable_values
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import BROKEN, FIXED
+from tui.modes.incidents.state import BROKEN, FIXED, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit, format_number, join_names

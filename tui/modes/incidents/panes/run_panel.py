@@ -16,7 +16,7 @@ from tui.modes.incidents.panes.servers import render_racks
 from tui.modes.incidents.panes.values import (
     counter_mark,
 )
-from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, width_of, wrap_to_rows

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
 from tui.modes.incidents.setting_values import displayed_values
-from tui.modes.incidents.variants import BROKEN, FIXED
+from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS

@@ -18,7 +18,7 @@ from tui.modes.incidents.panes.values import (
     is_fault_handled,
     value_mark,
 )
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.state import Line, Span, UiState
 from tui.widgets.drawing.spans import duration, pad
 

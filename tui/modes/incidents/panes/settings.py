@@ -9,8 +9,7 @@ from __future__ import annotations
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, VARIANT_LABELS
 from tui.modes.incidents.setting_values import displayed_values, editable_values
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows

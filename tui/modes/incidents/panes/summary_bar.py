@@ -14,8 +14,7 @@ from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_tha
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.setting_values import find_late_fix
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.variants import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, width_of

@@ -25,8 +25,7 @@ from scenarios.watch.window import describe_window_position, open_periods
 from tui.modes.incidents.panes.fault_text import format_as_command
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, elapsed_us, process_glyph, process_state_letter
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.state import TIMELINE_PANE, IncidentState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES, TIMELINE_PANE, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pad, width_of

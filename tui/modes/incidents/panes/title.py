@@ -9,7 +9,7 @@ from tui.modes.incidents.panes.run_status import (
     abbreviate_run_state,
     describe_run_state,
 )
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of

@@ -19,7 +19,7 @@ from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import render_legend
-from tui.modes.incidents.variants import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane

@@ -24,7 +24,7 @@ from tui.modes.incidents.panes.narrator import current_sentence
 from tui.modes.incidents.panes.run_status import abbreviate_run_state, describe_run_state, notable_settings
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.shell.painter import Painter
 from tui.state import Row, UiState

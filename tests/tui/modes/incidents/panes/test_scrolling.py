@@ -14,8 +14,7 @@ from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
 from tui.modes.incidents.panes import broken, differences
-from tui.modes.incidents.state import DIFFERENCES_PANE, IncidentState
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import DIFFERENCES_PANE, SIDES, IncidentState
 from tui.modes.incidents.view import IncidentView
 
 ROWS = 40

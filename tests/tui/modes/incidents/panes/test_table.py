@@ -10,7 +10,7 @@ from scenarios.spec.view import Column, View
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes import run_panel
-from tui.modes.incidents.variants import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
