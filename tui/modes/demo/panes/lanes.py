@@ -12,8 +12,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
+from tui.modes.incidents.panes.fault_lanes import merge_typed_words
 from tui.modes.incidents.panes.fault_text import format_as_command, short_fault_name
-from tui.modes.incidents.panes.timeline import TimeAxis, axis_duration_ns, merge_typed_words, render_process_activity
+from tui.modes.incidents.panes.process_lanes import render_process_activity
+from tui.modes.incidents.panes.time_axis import TimeAxis, axis_duration_ns
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import Span
 from tui.widgets.drawing.spans import count, duration, width_of

@@ -11,7 +11,7 @@ from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import current_caption
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.panes.narrator import Sentence, describe_progress
+from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, SIDES
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState

@@ -1,8 +1,8 @@
-"""The comparison pane, which explains the result once an incident's broken and fixed runs have both finished.
+"""The differences pane, which explains the result once an incident's broken and fixed runs have both finished.
 
-From top to bottom, it shows the root cause, a table of the values that differ between the runs, the totals (counters
-for a whole run), the settings of the fix, and the lesson that the incident teaches. `scenarios.watch.differences`
-computes the differences; this module lays them out.
+From top to bottom, it shows the root cause, a table of the values that differ between the runs, the counters (single
+values for a whole run), the settings of the fix, and the incident's lesson. `scenarios.watch.differences` computes the
+differences; this module lays them out.
 
 Invariants:
 - A table column is never truncated. Columns that do not fit are omitted, and their number is shown.
@@ -14,6 +14,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -23,10 +24,9 @@ from scenarios.watch.run_pair import Change, RatedValue
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import final_texts, scrolling
 from tui.modes.incidents.view import IncidentView
-from tui.state import Row, Span, UiState
+from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
-# The mark and style of a value by its rank: -1 is bad, 0 neutral and 1 good.
 _MARK_BY_RATING = {Rating.BAD: (" ✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: (" ✓", "good")}
 # The maximum width of the row names at the start of a table line.
 _ROW_NAMES_WIDTH_MAX = 30
@@ -36,6 +36,14 @@ _COLUMN_GAP = 2
 _ZOOMED_TABLE_LINES_MIN = 3
 _LABEL_WIDTH = 14  # width of the label column
 _PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
+
+
+class _Sections(NamedTuple):
+    """The lines of the pane, in three parts."""
+
+    above: list[Line]  # the root cause
+    table: list[Line]
+    below: list[Line]  # the counters, the fix and the lesson
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -64,27 +72,21 @@ def preferred_height(view: IncidentView, width: int) -> int:
     return sum(map(len, _render_sections(view, view.differences, width))) if view.differences is not None else 0
 
 
-def _drop_blank_lines(
-    sections: tuple[list[list[Span]], ...], height: int, blank_lines_min: int = 0
-) -> tuple[list[list[Span]], ...]:
-    """Remove blank lines until the sections fit in `height` lines.
-
-    `sections` holds the lines above the table, the table, and the lines below it. At least `blank_lines_min` blank
-    lines are kept below the table.
-    """
+def _drop_blank_lines(sections: _Sections, height: int, blank_lines_min: int = 0) -> _Sections:
+    """Remove blank lines until the sections fit in `height`, but keep `blank_lines_min` of them below the table."""
     above, table, below = (list(part) for part in sections)
     for part in (above, below):
         while (
             part.count([]) > (blank_lines_min if part is below else 0) and len(above) + len(table) + len(below) > height
         ):
             part.remove([])
-    return above, table, below
+    return _Sections(above, table, below)
 
 
 def _render_sections(
     view: IncidentView, comparison: Differences, width: int, *, describe_settings: bool = True, prose_width: int = 0
-) -> tuple[list[list[Span]], ...]:
-    """Return the lines above the table (root cause), the table, and the lines below it (totals, fix and lesson).
+) -> _Sections:
+    """Render the whole pane.
 
     `describe_settings` adds the description of each setting of the fix. Prose wraps at `prose_width`, or at
     `width` if `prose_width` is 0.
@@ -100,11 +102,11 @@ def _render_sections(
     above = [*root_cause, *([[]] if root_cause and table else [])]
     below = [
         *([[]] if table or root_cause else []),
-        *_render_totals(comparison, width, help_by_setting, prose_width),
+        *_render_counters_and_settings(comparison, width, help_by_setting, prose_width),
         *([[]] if lesson else []),
         *lesson,
     ]
-    return above, table, below
+    return _Sections(above, table, below)
 
 
 def _has_reproduced_incident(view: IncidentView) -> bool:
@@ -120,15 +122,15 @@ def _has_reproduced_incident(view: IncidentView) -> bool:
 
 
 def render_plain_text(comparison: Differences, width: int) -> list[str]:
-    """Render the table and the totals as plain text, for the command line."""
+    """Render the table and the counters as plain text, for the command line."""
     return [
         "".join(text for text, _ in line).rstrip()
-        for line in [*render_table(comparison, width), *_render_totals(comparison, width)]
+        for line in [*render_table(comparison, width), *_render_counters_and_settings(comparison, width)]
     ]
 
 
-def render_table(comparison: Differences, width: int) -> list[list[Span]]:
-    """Render the table rows that differ between the runs. Return no lines if only the totals differ.
+def render_table(comparison: Differences, width: int) -> list[Line]:
+    """Render the table rows that differ between the runs. Return no lines if only the counters differ.
 
     For a collaborative editing incident, render the final text of each editor instead.
     """
@@ -171,10 +173,10 @@ def _format_row_names(names: tuple[str, ...]) -> str:
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
 
 
-def _render_totals(
+def _render_counters_and_settings(
     comparison: Differences, width: int, help_by_setting: Mapping[str, str] | None = None, prose_width: int = 0
-) -> list[list[Span]]:
-    """Render the totals and the changed settings. With `help_by_setting`, also describe each setting of the fix."""
+) -> list[Line]:
+    """Render the counters and the changed settings. With `help_by_setting`, also describe each setting of the fix."""
     counters = {
         name: change
         for name, change in comparison.counters.items()
@@ -209,7 +211,7 @@ def _describe_fix(
     settings: Mapping[str, tuple[str, str]],
     help_by_setting: Mapping[str, str],
     width: int,
-) -> list[list[Span]]:
+) -> list[Line]:
     """Render each setting of the fix with its description."""
     descriptions = (
         f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(help_by_setting[name].split())}".removesuffix(
@@ -224,7 +226,7 @@ def _describe_fix(
     ]
 
 
-def _render_labelled_text(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
+def _render_labelled_text(label: str, text: str, width: int, style: str = "text") -> list[Line]:
     """Wrap `text` beside a label. Return no lines if the text is empty."""
     lines = (
         [
@@ -240,9 +242,9 @@ def _render_labelled_text(label: str, text: str, width: int, style: str = "text"
     ]
 
 
-def _render_labelled_list(label: str, parts: list[list[Span]], width: int) -> list[list[Span]]:
+def _render_labelled_list(label: str, parts: list[list[Span]], width: int) -> list[Line]:
     """Join `parts` with dots beside a label, breaking lines only between parts."""
-    lines: list[list[Span]] = []
+    lines: list[Line] = []
     line: list[Span] = [(f"  {label:<{_LABEL_WIDTH - 2}}", "heading")]
     for part in parts:
         if width_of(line) > _LABEL_WIDTH and width_of(line) + 3 + width_of(part) >= width:
