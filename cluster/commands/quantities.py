@@ -1,7 +1,5 @@
 """Parses and formats durations, percentages, rates, plain numbers and ranges.
 
-The `read_*` functions parse text, and the `write_*` functions format values.
-
 The parsers accept informal spellings (`2 sec`, `1,5s`, `20 %`), and return None for invalid or ambiguous text.
 `ambiguous_readings` lists the alternatives for an error message.
 
@@ -126,7 +124,7 @@ def write_percent(fraction: float) -> str:
     return f"{_format_decimal(Decimal(repr(fraction)) * 100)}%"
 
 
-def read_rate(text: str) -> int | None:
+def parse_data_rate(text: str) -> int | None:
     """Parse a data rate such as `64kB/s`, `1MiB/s`, `8Mbit/s` or `512kbps` into bytes per second. k is 1,000."""
     match = _RATE.match(normalize_characters(text).strip())
     number = _parse_decimal(match[1]) if match is not None else None
@@ -137,7 +135,7 @@ def read_rate(text: str) -> int | None:
     return int(number * _PREFIX_FACTORS[match[2].lower()] / (8 if bits else 1))
 
 
-def write_rate(bytes_per_s: int) -> str:
+def format_data_rate(bytes_per_s: int) -> str:
     for unit, size in (("MB", 1_000_000), ("kB", 1_000)):
         if bytes_per_s % size == 0:
             return f"{bytes_per_s // size}{unit}/s"

@@ -189,7 +189,7 @@ class LiveSession:
         self._connection.send(CONTROL, SetBreakpoints(patterns))
 
     def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
-        """Resume a frozen lab. Each node in `drop_at` discards the message at which a breakpoint stopped it."""
+        """Resume a frozen lab. The given nodes drop the message at which a breakpoint stopped them."""
         self._connection.send(CONTROL, ResumeNodes(drop_at))
 
     def pause_events(self) -> None:

@@ -59,7 +59,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     Attributes:
         view: The current state of the lab.
-        lost: Why the connection to the lab ended, or "" while it is open.
+        disconnect_reason: Why the connection to the lab ended, or "" while it is open.
     """
 
     def __init__(self, session: LiveSession, write: WriteFile, for_us: Micros) -> None:

@@ -21,12 +21,12 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.session.recording import Recording as Recording
 from cluster.session.search import Search
-from cluster.telemetry.chapters import Position
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import HISTORY_US
 from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.outline import Position
 from cluster.telemetry.view import EMPTY, ClusterView
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)

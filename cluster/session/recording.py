@@ -29,11 +29,12 @@ from cluster.session.recording_format import (
     describe_unknown_types,
     read_header,
 )
-from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
+from cluster.telemetry.chapters import ChapterEventFilter, build_outline
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.event_validation import find_batches_with_wrong_times, validate_batch
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.outline import Outline
 from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
 

@@ -12,9 +12,9 @@ import time
 from collections.abc import Callable
 
 from cluster.session.recording import Recording
-from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.fold import fold
 from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.outline import SearchMatches
 from cluster.telemetry.view import EMPTY
 
 POSITIONS_MAX = 2_000  # the limit on stored timestamps; more than the columns of the UI's timeline

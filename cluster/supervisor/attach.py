@@ -3,9 +3,8 @@
 A client first receives the lab's current state (the *view*), and then every event. An *operator* is a client that can
 also send commands; an *observer* cannot.
 
-A slow client must neither block the lab nor exhaust its memory, so each client has a bounded queue of events. Some
-events are *periodic*, such as a node's state report. While a client is behind, a periodic event replaces the previous
-one of its kind in the queue. If the queue still fills up, the client is disconnected.
+A slow client must not block the lab, so each client has a bounded queue (`PendingEvents`). If the queue fills up, the
+client is disconnected.
 """
 
 from __future__ import annotations
@@ -23,6 +22,7 @@ from cluster.net.attach import AttachServer
 from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.pending_events import PendingEvents
 from cluster.telemetry.control import (
     BreakpointReached,
     ControlMessage,
@@ -46,23 +46,16 @@ from cluster.telemetry.events import (
     LeaderCommit,
     NodeState,
     OpsCounted,
-    PlanChanged,
     ShadowSuspicion,
 )
-from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted
 from cluster.telemetry.traffic_view import without_backlog
 from cluster.telemetry.view import ClusterView
 
 ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
-_PENDING_EVENTS_MAX = 20_000
-# An event that lists faulty network links can be large: a partition of 50 nodes takes as much memory as 50 ordinary
-# events. Every 25 links therefore count as one extra event towards the queue limit.
-_LINKS_PER_EVENT = 25
-# A client with more queued commands is disconnected.
-_QUEUED_COMMANDS_MAX = (
-    2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
-)
+# A client with more queued commands is disconnected. A script may schedule many commands for one instant, so
+# `LiveSession.submit` spreads them out.
+_QUEUED_COMMANDS_MAX = 2_000
 # How long one client's commands may run before the other clients are served, so that a burst does not delay them.
 _TIME_SLICE_S = 0.005
 _BATCH_EVENTS_MAX = 500
@@ -77,45 +70,6 @@ _DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCom
 CommandHandler = Callable[[str, int, str, bool], None]
 
 
-class PendingEvents:
-    """A bounded, ordered queue of the events that have not been sent to a client yet."""
-
-    def __init__(self, capacity: int = _PENDING_EVENTS_MAX) -> None:
-        self._capacity = capacity
-        self._events: dict[int, Event] = {}  # by sequence number
-        self._links = 0  # total over the queued fault plans
-        self._periodic: dict[tuple[str, ...], int] = {}  # sequence number of the newest event of each periodic kind
-        self._next_sequence = 0
-
-    def __len__(self) -> int:
-        return len(self._events)
-
-    def add(self, event: Event, coalesce: bool) -> bool:
-        """Queue an event. Return False, without queuing it, if the queue is full and the event is not periodic.
-
-        With `coalesce`, a periodic event replaces the previous one of its kind.
-        """
-        kind = _coalescing_key(event)
-        if kind is not None:
-            older = self._periodic.get(kind)
-            if coalesce and older is not None:
-                self._events.pop(older, None)
-            self._periodic[kind] = self._next_sequence
-        elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._capacity:
-            return False
-        self._links += _count_plan_links(event)
-        self._events[self._next_sequence] = event
-        self._next_sequence += 1
-        return True
-
-    def take(self, count: int) -> tuple[Event, ...]:
-        """Remove and return up to `count` of the oldest events."""
-        numbers = list(self._events)[:count]
-        taken = tuple(self._events.pop(number) for number in numbers)
-        self._links -= sum(map(_count_plan_links, taken))
-        return taken
-
-
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
     """Encode the `Welcome` message, which gives a client its name and the view."""
     try:
@@ -124,26 +78,6 @@ def _encode_welcome(name: str, view: ClusterView) -> bytes:
         # The frame is too large. Omit the heartbeat history, and keep only the newest stderr lines and messages of
         # user-supplied nodes. The client rebuilds these from later events.
         return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={}, traffic=without_backlog(view.traffic))))
-
-
-def _count_plan_links(event: Event) -> int:
-    return len(event.plan.links) if isinstance(event, PlanChanged) else 0
-
-
-def _coalescing_key(event: Event) -> tuple[str, ...] | None:
-    """Return the key under which a newer periodic event replaces this one, or None if it is not periodic."""
-    match event:
-        case NodeState(node=node):
-            return ("state", node)
-        case OpsCounted():
-            return ("ops",)
-        case Heartbeat():
-            return ("tick",)
-        case TrafficCounted():
-            return ("traffic",)
-        case MessagesLogged() | StderrLogged():
-            return (type(event).__name__,)  # large, so a client that falls behind misses some
-    return None
 
 
 class AttachedClient:

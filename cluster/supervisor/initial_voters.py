@@ -21,7 +21,7 @@ from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.raft.membership import Membership, decode_membership
 from cluster.core.raft.messages import EntryKind, Snapshot
 from cluster.core.types import NodeId
-from cluster.storage import segment_files, snapshot_files, wal
+from cluster.storage import segment_files, snapshot_files, wal_replay
 
 
 def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
@@ -39,9 +39,9 @@ def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[Node
     return tuple(nodes[: max(with_term, default=0)])
 
 
-def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
+def _read_node_disk(directory: Path) -> tuple[wal_replay.Replay, Snapshot | None] | None:
     """Return a node's log, up to any damage, and its newest snapshot. Return None if the files cannot be read."""
-    log = wal.Replay()
+    log = wal_replay.Replay()
     snapshot = None
     paths = segment_files.list_segments(directory)
     try:
@@ -57,7 +57,7 @@ def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | Non
     return log, snapshot
 
 
-def _membership_changes(log: wal.Replay) -> Iterator[tuple[int, Membership]]:
+def _membership_changes(log: wal_replay.Replay) -> Iterator[tuple[int, Membership]]:
     """Yield (log index, new membership) for each membership change in a log."""
     for index, entry in enumerate(log.entries, log.first_index):
         if entry.kind == EntryKind.CONFIG:

@@ -55,27 +55,27 @@ class Lab:
     def __init__(
         self,
         spec: LabSpec,
-        location: LabLocation,
+        resources: LabLocation,
         event_hub: EventHub,
         children: ProcessOwner,
         tasks: asyncio.TaskGroup,
         record_history: Callable[[HistoryLine], None],
     ) -> None:
         self._spec = spec
-        self._location = location
+        self._resources = resources
         self.event_hub = event_hub
         self.tasks = tasks
         self.kept = spec.keep
         self.ending = False
         self.rng = random.Random(spec.seed)
-        self.clock = LabClockWriter(location.clock_path)
+        self.clock = LabClockWriter(resources.clock_path)
         self.leases = LeaseTable()
-        self._committed = CommittedProgress(Path(location.nodes_dir))
-        self.fleet = Fleet(children, event_hub, location.first_epoch)
+        self._committed = CommittedProgress(Path(resources.nodes_dir))
+        self.fleet = Fleet(children, event_hub, resources.first_epoch)
         self.checkers = checkers = self._create_checkers(record_history)
         self.nodes = ConnectedNodes(self.clock, tracing=spec.turns)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
-        self.members = self.members_type(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
+        self.members = self.members_type(spec, resources, event_hub, self.fleet, self.leases, self.nodes, self.clients)
         self.tuner = Tuner(self.members, self.nodes, event_hub)
         self.workload = self.workload_type(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
         self.faults = FaultInjector(
@@ -88,7 +88,7 @@ class Lab:
 
     def _build_opened_event(self) -> LabOpened:
         return build_lab_opened(
-            run=self._location.run,
+            run=self._resources.run,
             seed=self.members.seed,
             nodes=self.members.nodes,
             voters=self.members.voters,

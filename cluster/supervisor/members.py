@@ -68,7 +68,7 @@ class Members:
     def __init__(
         self,
         spec: LabSpec,
-        location: LabLocation,
+        resources: LabLocation,
         event_hub: EventHub,
         fleet: Fleet,
         fault_table: LeaseTable,
@@ -77,14 +77,14 @@ class Members:
     ) -> None:
         assert spec.seed is not None, "the seed is chosen before the lab is created"
         self._spec = spec
-        self._location = location
+        self._resources = resources
         self._event_hub = event_hub
         self._fleet = fleet
         self._fault_table = fault_table
         self._connected_nodes = connected_nodes
         self._connected_clients = connected_clients
         self.seed = spec.seed
-        self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), location.ports, strict=True))
+        self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), resources.ports, strict=True))
         self.voters = voters_of(spec)
         self.policy: Policy = policy_of(spec)
         self._register_processes()
@@ -115,7 +115,7 @@ class Members:
         """
         port = ports.allocate_next(self.ports.values())
         if self._spec.data_dir:
-            data_dir.write_membership(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
+            data_dir.write_membership(Path(self._resources.nodes_dir), self._spec, (*self.ports, node))
         self.ports[node] = port
         self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
         self._event_hub.emit(NodeAdded(now_us(), node))
@@ -136,7 +136,7 @@ class Members:
         self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def _data_dir(self, node: NodeId) -> Path:
-        return Path(self._location.nodes_dir) / node
+        return Path(self._resources.nodes_dir) / node
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
         spec = NodeSpec(
@@ -145,17 +145,17 @@ class Members:
             members=self.ports,
             voters=self.voters,
             policy=self._policy_for(node),
-            secret=self._location.secret,
+            secret=self._resources.secret,
             data_dir=str(self._data_dir(node)),
-            control_path=self._location.socket_path,
+            control_path=self._resources.socket_path,
             seed=self.seed * 1_000_003 + int(node[1:]) * 1_009 + epoch,
             state_interval_us=state_interval_us(self._spec),
             plan=self._fault_table.plan(),
-            clock_path=self._location.clock_path,
+            clock_path=self._resources.clock_path,
             turns=self._connected_nodes.tracing,
             reports_heartbeats=True,
         )
-        return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{node}.log"))
+        return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{node}.log"))
 
     def _policy_for(self, node: NodeId) -> Policy:
         if self._spec.policy is not None or node not in self.voters:
@@ -167,15 +167,15 @@ class Members:
             client=client,
             members=self.ports,
             voters=self.voters,
-            secret=self._location.secret,
-            control_path=self._location.socket_path,
+            secret=self._resources.secret,
+            control_path=self._resources.socket_path,
             seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
             rate=0.0,
             incarnation=epoch,
             clients=self._spec.clients,
             policy=self.policy.client,
-            clock_path=self._location.clock_path,
+            clock_path=self._resources.clock_path,
         )
         return Launch(
-            self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{client}.log")
+            self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{client}.log")
         )

@@ -35,7 +35,6 @@ from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_li
 from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
-from cluster.session.journal import HistoryFile, Journal
 from cluster.session.startup import STARTUP_RESPONSE, read_spec
 from cluster.supervisor import data_dir, startup
 from cluster.supervisor.attach import LabAttachServer
@@ -46,11 +45,10 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
+from cluster.supervisor.output_files import OutputFiles
 from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.shutdown import end_lab
-from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.events import RECORDER, CommandDone, Event, Heartbeat
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.servers import count_ports
 from cluster.telemetry.specs import LabSpec, NotOpened, Opened, OwnSpec
 
@@ -70,7 +68,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
 
     Args:
         ui_pipe: A pipe that reaches EOF when the UI process exits.
-        response_pipe: Receives the startup response, `Opened` or `NotOpened`.
+        response_pipe: Receives the startup response, `StartupSucceeded` or `StartupFailed`.
     """
     with ExitStack() as stack:
         try:
@@ -82,12 +80,12 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
             rundir.remove_stale(base)
             run_dir = rundir.create_run_dir(base)
             stack.callback(run_dir.close)
-            location = _prepare_location(spec, run_dir, stack)
+            resources = _allocate_resources(spec, run_dir, stack)
             zygote_log = run_dir.path / "log" / "zygote.log"
             zygote_pid, channel = fork_zygote(
                 spec.preloads, str(zygote_log), has_external_children=spec.own is not None
             )
-            output_files = _OutputFiles(spec, run_dir)
+            output_files = OutputFiles(spec, run_dir)
             stack.callback(output_files.close)
             _redirect_stderr(run_dir.path / "log" / "supervisor.log")
         except (UsageError, ProtocolError) as error:
@@ -101,7 +99,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
                 is_usage_error=False,
             )
         clean = asyncio.run(
-            _serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), output_files, ui_pipe, response_pipe)
+            _serve(spec, resources, ProcessOwner(zygote_pid, channel, zygote_log), output_files, ui_pipe, response_pipe)
         )
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
@@ -124,13 +122,13 @@ def with_seed(spec: LabSpec) -> LabSpec:
 
 
 def _report_startup_failure(response_pipe: BinaryIO, reason: str, *, is_usage_error: bool) -> int:
-    """Send `NotOpened` to the UI process, and return the exit code for a usage or an environment error."""
+    """Send `StartupFailed` to the UI process, and return the exit code for a usage or an environment error."""
     response_pipe.write(STARTUP_RESPONSE.encode(NotOpened(reason, is_usage_error)))
     response_pipe.flush()
     return EXIT_USAGE if is_usage_error else EXIT_ENVIRONMENT
 
 
-def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
+def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
     """Lock the data directory, create the clock file and allocate ports. `stack` releases the lock and ports."""
     nodes_dir = run_dir.path / "nodes"
     first_epoch = 0
@@ -170,53 +168,6 @@ def _redirect_stderr(path: Path) -> None:
     install_lossy_stderr()  # a full disk must not prevent an orderly shutdown after a bug
 
 
-class _OutputFiles:
-    """The files that a lab writes: the client history and the optional recording."""
-
-    def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
-        self._write_failures: list[CommandResult] = []
-        self.journal = (
-            Journal(spec.record, partial(self._record_write_failure, CommandOutcome.RECORDING_STOPPED))
-            if spec.record
-            else None
-        )
-        history_path = spec.history or str(run_dir.path / "history.jsonl")
-        self.history = HistoryFile(history_path, partial(self._record_write_failure, CommandOutcome.HISTORY_STOPPED))
-
-    def _record_write_failure(self, outcome: CommandOutcome, detail: str) -> None:
-        self._write_failures.append(CommandResult(outcome, detail))
-
-    def write_event(self, event: Event) -> None:
-        """Write an event to the recording, if there is one."""
-        if self.journal is not None:
-            self.journal.write(event)
-
-    def write_history_line(self, line: HistoryLine) -> None:
-        """Write a client history line to the history file and the recording."""
-        self.history.write(line)
-        if self.journal is not None:
-            self.journal.write_history(line)
-
-    def write_trace_frame(self, frame: bytes) -> None:
-        """Write an encoded batch of the debugger's trace to the recording, if there is one."""
-        if self.journal is not None:
-            self.journal.write_trace_frame(frame)
-
-    def flush(self) -> None:
-        if self.journal is not None:
-            self.journal.flush()
-
-    def report_write_failures(self, event_hub: EventHub) -> None:
-        """Emit one event for each write failure that has not been reported yet."""
-        while self._write_failures:
-            event_hub.emit(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._write_failures.pop(0)))
-
-    def close(self) -> None:
-        if self.journal is not None:
-            self.journal.close()
-        self.history.close()
-
-
 class _UiPipe(asyncio.Protocol):
     """The pipe from the UI process. Only its EOF matters."""
 
@@ -229,9 +180,9 @@ class _UiPipe(asyncio.Protocol):
 
 async def _serve(
     spec: LabSpec,
-    location: LabLocation,
+    resources: LabLocation,
     children: ProcessOwner,
-    output_files: _OutputFiles,
+    output_files: OutputFiles,
     ui_pipe: int,
     response_pipe: BinaryIO,
 ) -> bool:
@@ -246,13 +197,13 @@ async def _serve(
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
     if spec.own is None:
-        lab = Lab(spec, location, event_hub, children, tasks, output_files.write_history_line)
+        lab = Lab(spec, resources, event_hub, children, tasks, output_files.write_history_line)
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        lab_type, executor_type = _import_own_lab_classes(spec.own)
+        lab_type, executor_type = _import_user_node_classes(spec.own)
         lab = lab_type(
-            spec, location, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
+            spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
         )
         executor = executor_type(lab)
         start = partial(lab.start, executor.execute)
@@ -285,10 +236,10 @@ async def _serve(
     failed = False
     try:
         async with tasks:
-            await collector.open(location.socket_path)
+            await collector.open(resources.socket_path)
             _end_on_signals(loop, end, lab)
             await _watch_ui_pipe(loop, ui_pipe, attach_server, end, tasks)
-            response_pipe.write(STARTUP_RESPONSE.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
+            response_pipe.write(STARTUP_RESPONSE.encode(Opened(str(Path(resources.socket_path).parent), os.getpid())))
             response_pipe.close()
             start()
             tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
@@ -308,7 +259,7 @@ async def _serve(
     return clean and not failed
 
 
-def _import_own_lab_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
+def _import_user_node_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
     """Import the lab and executor classes for user-supplied nodes or servers. A built-in lab does not need them."""
     if options.servers is None:
         from cluster.supervisor.own.executor import OwnExecutor
@@ -367,8 +318,8 @@ async def _watch_ui_pipe(
     tasks.create_task(watch())
 
 
-async def _run_periodic_work(lab: Lab, output_files: _OutputFiles, attach_server: LabAttachServer) -> None:
-    """Emit heartbeats and counters, run the checkers and flush the recording, until cancelled."""
+async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server: LabAttachServer) -> None:
+    """Emit ticks and counters, run the checkers and flush the recording, until cancelled."""
     tick = 0
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)

@@ -10,22 +10,21 @@ replaying the whole recording.
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Callable, Iterable
-from typing import Any, Final
+from collections.abc import Iterable
+from typing import Final
 
-import msgspec
-
-from cluster.commands import display_command, model, parse
-from cluster.core.errors import UsageError
-from cluster.core.types import SECOND, Micros, NodeId
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry import events as e
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.chapter_descriptions import describe_event
 from cluster.telemetry.durations import format_duration
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
+from cluster.telemetry.outline import Chapter as Chapter  # MOVED
+from cluster.telemetry.outline import LeaderSpan as LeaderSpan  # MOVED
+from cluster.telemetry.outline import Outline as Outline  # MOVED
+from cluster.telemetry.outline import Position as Position  # MOVED
+from cluster.telemetry.outline import SearchMatches as SearchMatches  # MOVED
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 
 _CHAPTER_EVENTS: Final = frozenset(
@@ -56,79 +55,6 @@ _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.
 _EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECT_EVENTS = (e.PlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
-_DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
-_VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
-
-
-class Chapter(msgspec.Struct, frozen=True):
-    """One chapter of a recording.
-
-    Attributes:
-        at_us: The start time, relative to the start of the lab.
-        event_count: The number of events to replay when seeking to the chapter.
-        descriptions: The descriptions of the chapter's events, in order.
-        is_violation: Whether the chapter starts with a violation.
-    """
-
-    at_us: Micros
-    event_count: int = msgspec.field(name="told")
-    descriptions: tuple[str, ...] = msgspec.field(name="said")
-    is_violation: bool = msgspec.field(default=False, name="harm")
-
-    @property
-    def text(self) -> str:
-        return "; ".join(self.descriptions)
-
-
-class LeaderSpan(msgspec.Struct, frozen=True):
-    """A period in which one leader holds the Raft term `term`, or in which there is no leader (`term` is 0).
-
-    `at_us` is the start of the period, relative to the start of the lab.
-    """
-
-    at_us: Micros
-    term: int
-
-
-class Outline(msgspec.Struct, frozen=True, eq=False):
-    """The chapters and leader spans of a recording. Compared by identity, so that it is a cheap cache key.
-
-    Attributes:
-        leader_spans: The periods with and without a leader, in order.
-        is_uneventful: Whether nothing happened between startup and shutdown.
-    """
-
-    chapters: tuple[Chapter, ...] = ()
-    leader_spans: tuple[LeaderSpan, ...] = ()
-    is_uneventful: bool = False
-
-    def chapter_at(self, event_count: int) -> int:
-        """Return the 1-based chapter number after `event_count` events, or 0 before the first chapter."""
-        return bisect_right(self.chapters, event_count, key=lambda chapter: chapter.event_count)
-
-
-class SearchMatches(msgspec.Struct, frozen=True):
-    """The results of a search in a recording.
-
-    Attributes:
-        at_us: The times of the matches, relative to the start of the lab.
-        count: The number of matches.
-        is_complete: Whether the whole recording has been searched.
-    """
-
-    at_us: tuple[Micros, ...] = ()
-    count: int = 0
-    is_complete: bool = False
-
-
-class Position(msgspec.Struct, frozen=True):
-    """The playback position in a recording, with its 1-based chapter number and any search matches (`hits`)."""
-
-    at_us: Micros
-    length_us: Micros
-    chapter: int
-    outline: Outline
-    hits: SearchMatches | None = None
 
 
 class ChapterEventFilter:
@@ -196,9 +122,7 @@ class _OutlineBuilder:
             at_us,
             has_successor=has_successor and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US,
         )
-        description = (
-            _EVENT_DESCRIBERS[type(event)](before, self._view, event) if type(event) in _EVENT_DESCRIBERS else ""
-        )
+        description = describe_event(before, self._view, event)
         if isinstance(event, e.RoleReported):
             description = (
                 description + self._describe_election_delay(at_us)
@@ -320,126 +244,3 @@ class _OutlineBuilder:
             return f"{old.node} steps down after its pause"
         overlap_us = lab_us(self._view, old.resigned_us) - lab_us(self._view, new.began_us)
         return f"{old.node} and {new.node} both act as leader for {format_duration(overlap_us)}"
-
-
-# ---- event descriptions ---------------------------------------------------------------------------------------------
-# `before` and `view` are the views before and after the event. The result is "" if the event is not noteworthy.
-
-
-def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
-    if event.role != "leader":
-        return ""
-    return f"{event.node} wins term {event.term}" if event.term else f"{event.node} becomes leader"
-
-
-def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
-    """Describe a new fault, or the restart of some of the nodes that a `crash` command killed."""
-    if previous := before.faults.get(event.id):
-        # A partial restart is reported as another `FaultBegan` for the same fault, with fewer targets.
-        restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
-        return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
-    subject, are = _subject_and_verb(event.targets, view)
-    match event.kind:
-        case "crash":
-            return f"{subject} {are} killed"
-        case "pause":
-            return f"{subject} {are} paused"
-        case "isolate":
-            return f"{subject} {are} isolated"
-        case "cut" | "reject":
-            return _without_duration(event.text)
-        case "disk":
-            command = _parse_fault(event.text)
-            return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
-        case "wipe":
-            return f"disk wiped on {subject}"
-    return f"{_without_duration(event.text)} starts"
-
-
-def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
-    previous = before.faults.get(event.id)
-    if previous is None or previous.fault.kind == "wipe" or event.reason in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
-        return ""
-    subject, are = _subject_and_verb(previous.fault.targets, view)
-    match previous.fault.kind:
-        case "crash":
-            return _describe_restart(previous.fault.targets, view)
-        case "pause":
-            return f"{subject} {'resume' if are == 'are' else 'resumes'}"
-        case "isolate":
-            return f"{subject} {are} reconnected"
-        case "disk":
-            return f"disk recovers on {subject}"
-        case "cut" | "reject":
-            return f"{_without_duration(previous.fault.text)} heals"
-    return f"{_without_duration(previous.fault.text)} ends"
-
-
-def _describe_restart(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
-    subject, _ = _subject_and_verb(nodes, view)
-    return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
-
-
-def _describe_check_change(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
-    previous = before.checks.get(event.check_name)
-    same = previous.state == event.state if previous is not None else event.state == "ok"
-    if same:
-        return ""
-    if event.state == "violated" and event.check_name in _VIOLATION_TEXTS:
-        return _VIOLATION_TEXTS[event.check_name]
-    return f"{display_check(event.check_name)} {event.state}"
-
-
-def _describe_missed_expectation(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
-    """Describe an `expect` command whose condition did not hold. Return "" for any other command result."""
-    return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
-
-
-def _describe_tuning(before: ClusterView, view: ClusterView, event: e.TuningChanged) -> str:
-    changed = before.tuning.describe_change(event.tuning) if before.tuning else ""
-    return changed and f"{'tuned' if event.cause == 'tune' else 'tuning reverted'}: {changed}"
-
-
-def _describe_freeze(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
-    return (
-        f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
-        if before.frozen and not view.frozen
-        else ""
-    )
-
-
-_EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
-    e.LabOpened: lambda before, view, event: f"{len(event.nodes)} nodes start",
-    e.NodeAdded: lambda before, view, event: f"{event.node} joins",
-    e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.description}",
-    e.RoleReported: _describe_role_change,
-    e.FaultBegan: _describe_fault_began,
-    e.FaultEnded: _describe_fault_ended,
-    e.TuningChanged: _describe_tuning,
-    e.FreezeChanged: _describe_freeze,
-    e.CheckStatusChanged: _describe_check_change,
-    e.CommandDone: _describe_missed_expectation,
-    e.TelemetryLost: lambda before, view, event: f"telemetry from {event.node} lost (events: {event.count})",
-    e.LabClosed: lambda before, view, event: f"the lab ends: {event.reason}" if event.reason else "the lab ends",
-}
-
-
-def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
-    """Return the subject, such as "n1, n2" or "all nodes", and the matching "is" or "are"."""
-    subject = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
-    return subject, "is" if len(nodes) == 1 else "are"
-
-
-def _without_duration(text: str) -> str:
-    """Return the command of a fault without its duration."""
-    command = _parse_fault(text)
-    return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
-
-
-def _parse_fault(text: str) -> model.Leased | None:
-    """Parse a fault command. Return None if `text` is not one, which happens only in a damaged recording."""
-    try:
-        command = parse(text)
-    except UsageError:
-        return None
-    return command if isinstance(command, model.Leased) else None

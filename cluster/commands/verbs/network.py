@@ -20,13 +20,13 @@ from cluster.commands.line_reader import (
     take_targets,
 )
 from cluster.commands.quantities import (
+    format_data_rate,
+    parse_data_rate,
     read_duration,
     read_number,
     read_percent,
-    read_rate,
     write_duration,
     write_percent,
-    write_rate,
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Targets, format_targets
@@ -217,7 +217,7 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"throttle {self.links_text} {write_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
+        return f"throttle {self.links_text} {format_data_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
 
 
 def _without_rest(targets: Targets) -> Targets:
@@ -329,7 +329,7 @@ def _parse_random_link_fault(line: Line) -> RandomLinkFault:
 def _parse_throttle(line: Line) -> Throttle:
     links = take_links(line)
     word = line.take("a rate such as 64kB/s")
-    rate = read_rate(word.text)
+    rate = parse_data_rate(word.text)
     if not rate or rate > _BYTES_PER_S_MAX:
         raise invalid_quantity(
             word, "a rate such as 64kB/s (at most 10000MB/s)" if rate else "a rate such as 64kB/s", "kB/s", "kbit/s"

@@ -78,7 +78,7 @@ class OwnLab(Lab):
     def __init__(
         self,
         spec: LabSpec,
-        location: LabLocation,
+        resources: LabLocation,
         event_hub: EventHub,
         children: ProcessOwner,
         tasks: asyncio.TaskGroup,
@@ -88,7 +88,7 @@ class OwnLab(Lab):
     ) -> None:
         assert spec.own is not None, "this class is only for user-supplied nodes"
         self.options = spec.own
-        super().__init__(spec, location, event_hub, children, tasks, record_history)
+        super().__init__(spec, resources, event_hub, children, tasks, record_history)
         self._record_event = record_event
         self._end = request_shutdown
         self.router = RouterLink(self._handle_router_report)

@@ -35,7 +35,7 @@ class OwnMembers(Members):
 
     @property
     def log_dir(self) -> Path:
-        return Path(self._options.log_dir or self._location.log_dir)
+        return Path(self._options.log_dir or self._resources.log_dir)
 
     def display_name(self, process: str) -> str:
         """Return the name of a process in messages and log files."""
@@ -47,12 +47,12 @@ class OwnMembers(Members):
     @property
     def router_socket(self) -> str:
         """The path of the control socket between the supervisor and the router."""
-        return str(Path(self._location.socket_path).with_name("router.sock"))
+        return str(Path(self._resources.socket_path).with_name("router.sock"))
 
     @property
     def _pipes_socket(self) -> str:
         """The path of the socket through which a new node process passes its pipes to the router."""
-        return str(Path(self._location.socket_path).with_name("pipes.sock"))
+        return str(Path(self._resources.socket_path).with_name("pipes.sock"))
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
         spec = LaunchSpec(
@@ -78,7 +78,7 @@ class OwnMembers(Members):
             seed=self.seed,
             control_path=self.router_socket,
             pipes_path=self._pipes_socket,
-            clock_path=self._location.clock_path,
+            clock_path=self._resources.clock_path,
             log_dir=str(self.log_dir),
             records_stdin=bool(self._spec.record),
         )

@@ -34,9 +34,9 @@ class ServerMembers(OwnMembers):
     def _register_processes(self) -> None:
         file = self._options.servers
         assert file is not None, "this class is only for server files"
-        free_ports = iter(self._location.server_ports)
+        free_ports = iter(self._resources.server_ports)
         self._allocations = {server.node: self._allocate(server, free_ports) for server in file.servers}
-        self.servers = {server.node: server for server in expand_servers(file, self._allocations, self._location.run)}
+        self.servers = {server.node: server for server in expand_servers(file, self._allocations, self._resources.run)}
         self.adapters = {
             adapter_process_name(node): node
             for node, server in self.servers.items()

@@ -23,7 +23,7 @@ def test_shares_round_trip(chance: float) -> None:
 
 @given(st.integers(1, _FAR))
 def test_rates_round_trip(bytes_per_s: int) -> None:
-    assert q.read_rate(q.write_rate(bytes_per_s)) == bytes_per_s
+    assert q.parse_data_rate(q.format_data_rate(bytes_per_s)) == bytes_per_s
 
 
 @given(st.floats(0, 1e17))
@@ -133,7 +133,7 @@ def test_common_duration_spellings(text: str, us: int) -> None:
     ],
 )
 def test_rate_unit_selects_bytes_or_bits(text: str, bytes_per_s: int | None) -> None:
-    assert q.read_rate(text) == bytes_per_s
+    assert q.parse_data_rate(text) == bytes_per_s
 
 
 @pytest.mark.parametrize("per_second", ["", "/s", "/S", "ps", "pS", "Ps", "PS"])
@@ -157,7 +157,7 @@ def test_released_rate_spellings_mean_bytes_except_bps(
 ) -> None:
     """The first release read all of these as bytes. In networking, `kbps` and `Mbps` always mean bits."""
     in_bits = bit_rate is not None and per_second.lower() == "ps"
-    assert q.read_rate(f"64{unit}{per_second}") == (bit_rate if in_bits else byte_rate)
+    assert q.parse_data_rate(f"64{unit}{per_second}") == (bit_rate if in_bits else byte_rate)
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_invalid_share(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "64", "kB/s", "-1kB/s", "64kB/h", "9" * 400 + "MB/s", "64 knots"])
 def test_invalid_rate(text: str) -> None:
-    assert q.read_rate(text) is None
+    assert q.parse_data_rate(text) is None
 
 
 @pytest.mark.parametrize("text", ["", "-1", "+1", "1e3", "inf", "nan", "1_0", "1,500", "9" * 400])

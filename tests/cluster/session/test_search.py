@@ -7,8 +7,8 @@ from pathlib import Path
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback
 from cluster.session.search import POSITIONS_MAX
-from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.outline import SearchMatches
 from tests.cluster.session.test_playback import _file, _frames
 from tests.cluster.telemetry.sample_events import opened, process
 

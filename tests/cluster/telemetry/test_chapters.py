@@ -7,8 +7,9 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
-from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
+from cluster.telemetry.chapters import ChapterEventFilter, build_outline
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.outline import Outline
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops, process, role, up
 
 MS = 1_000

@@ -1,0 +1,61 @@
+"""Writes a lab's output files: the client history and the optional recording."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from cluster.clock.monotonic import now_us
+from cluster.processes import rundir
+from cluster.session.journal import HistoryFile, Journal
+from cluster.supervisor.event_hub import EventHub
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.events import RECORDER, CommandDone, Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import LabSpec
+
+
+class OutputFiles:
+    """The files that a lab writes: the client history and the optional recording."""
+
+    def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
+        self._write_failures: list[CommandResult] = []
+        self.journal = (
+            Journal(spec.record, partial(self._record_write_failure, CommandOutcome.RECORDING_STOPPED))
+            if spec.record
+            else None
+        )
+        history_path = spec.history or str(run_dir.path / "history.jsonl")
+        self.history = HistoryFile(history_path, partial(self._record_write_failure, CommandOutcome.HISTORY_STOPPED))
+
+    def _record_write_failure(self, outcome: CommandOutcome, detail: str) -> None:
+        self._write_failures.append(CommandResult(outcome, detail))
+
+    def write_event(self, event: Event) -> None:
+        """Write an event to the recording, if there is one."""
+        if self.journal is not None:
+            self.journal.write(event)
+
+    def write_history_line(self, line: HistoryLine) -> None:
+        """Write a client history line to the history file and the recording."""
+        self.history.write(line)
+        if self.journal is not None:
+            self.journal.write_history(line)
+
+    def write_trace_frame(self, frame: bytes) -> None:
+        """Write an encoded batch of the debugger's trace to the recording, if there is one."""
+        if self.journal is not None:
+            self.journal.write_trace_frame(frame)
+
+    def flush(self) -> None:
+        if self.journal is not None:
+            self.journal.flush()
+
+    def report_write_failures(self, event_hub: EventHub) -> None:
+        """Emit one event for each write failure that has not been reported yet."""
+        while self._write_failures:
+            event_hub.emit(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._write_failures.pop(0)))
+
+    def close(self) -> None:
+        if self.journal is not None:
+            self.journal.close()
+        self.history.close()

@@ -1,0 +1,145 @@
+"""Describes an event in a short phrase, such as "n1 is killed", for the chapters of a recording."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from cluster.commands import display_command, model, parse
+from cluster.core.errors import UsageError
+from cluster.core.types import NodeId
+from cluster.telemetry import events as e
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.durations import format_duration
+from cluster.telemetry.view import ClusterView
+
+_DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
+_VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
+
+
+def describe_event(before: ClusterView, view: ClusterView, event: e.Event) -> str:
+    """Describe the event that turned the view `before` into `view`. Return "" if it is not noteworthy."""
+    describe = _EVENT_DESCRIBERS.get(type(event))
+    return "" if describe is None else describe(before, view, event)
+
+
+def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
+    if event.role != "leader":
+        return ""
+    return f"{event.node} wins term {event.term}" if event.term else f"{event.node} becomes leader"
+
+
+def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
+    """Describe a new fault, or the restart of some of the nodes that a `crash` command killed."""
+    if previous := before.faults.get(event.id):
+        # A partial restart is reported as another `FaultBegan` for the same fault, with fewer targets.
+        restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
+        return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
+    subject, are = _subject_and_verb(event.targets, view)
+    match event.kind:
+        case "crash":
+            return f"{subject} {are} killed"
+        case "pause":
+            return f"{subject} {are} paused"
+        case "isolate":
+            return f"{subject} {are} isolated"
+        case "cut" | "reject":
+            return _without_duration(event.text)
+        case "disk":
+            command = _parse_fault(event.text)
+            return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
+        case "wipe":
+            return f"disk wiped on {subject}"
+    return f"{_without_duration(event.text)} starts"
+
+
+def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
+    previous = before.faults.get(event.id)
+    if previous is None or previous.fault.kind == "wipe" or event.reason in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
+        return ""
+    subject, are = _subject_and_verb(previous.fault.targets, view)
+    match previous.fault.kind:
+        case "crash":
+            return _describe_restart(previous.fault.targets, view)
+        case "pause":
+            return f"{subject} {'resume' if are == 'are' else 'resumes'}"
+        case "isolate":
+            return f"{subject} {are} reconnected"
+        case "disk":
+            return f"disk recovers on {subject}"
+        case "cut" | "reject":
+            return f"{_without_duration(previous.fault.text)} heals"
+    return f"{_without_duration(previous.fault.text)} ends"
+
+
+def _describe_restart(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
+    subject, _ = _subject_and_verb(nodes, view)
+    return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
+
+
+def _describe_check_change(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
+    previous = before.checks.get(event.check_name)
+    same = previous.state == event.state if previous is not None else event.state == "ok"
+    if same:
+        return ""
+    if event.state == "violated" and event.check_name in _VIOLATION_TEXTS:
+        return _VIOLATION_TEXTS[event.check_name]
+    return f"{display_check(event.check_name)} {event.state}"
+
+
+def _describe_missed_expectation(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
+    """Describe an `expect` command whose condition did not hold. Return "" for any other command result."""
+    return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
+
+
+def _describe_tuning(before: ClusterView, view: ClusterView, event: e.TuningChanged) -> str:
+    changed = before.tuning.describe_change(event.tuning) if before.tuning else ""
+    return changed and f"{'tuned' if event.cause == 'tune' else 'tuning reverted'}: {changed}"
+
+
+def _describe_freeze(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
+    return (
+        f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
+        if before.frozen and not view.frozen
+        else ""
+    )
+
+
+_EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
+    e.LabOpened: lambda before, view, event: f"{len(event.nodes)} nodes start",
+    e.NodeAdded: lambda before, view, event: f"{event.node} joins",
+    e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.description}",
+    e.RoleReported: _describe_role_change,
+    e.FaultBegan: _describe_fault_began,
+    e.FaultEnded: _describe_fault_ended,
+    e.TuningChanged: _describe_tuning,
+    e.FreezeChanged: _describe_freeze,
+    e.CheckStatusChanged: _describe_check_change,
+    e.CommandDone: _describe_missed_expectation,
+    e.TelemetryLost: lambda before, view, event: f"telemetry from {event.node} lost (events: {event.count})",
+    e.LabClosed: lambda before, view, event: f"the lab ends: {event.reason}" if event.reason else "the lab ends",
+}
+
+
+def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
+    """Return the subject, such as "n1, n2" or "all nodes", and the matching "is" or "are"."""
+    subject = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
+    return subject, "is" if len(nodes) == 1 else "are"
+
+
+def _without_duration(text: str) -> str:
+    """Return the command of a fault without its duration."""
+    command = _parse_fault(text)
+    return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
+
+
+def _parse_fault(text: str) -> model.Leased | None:
+    """Parse a fault command. Return None if `text` is not one, which happens only in a damaged recording."""
+    try:
+        command = parse(text)
+    except UsageError:
+        return None
+    return command if isinstance(command, model.Leased) else None
