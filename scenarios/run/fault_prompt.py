@@ -51,6 +51,7 @@ class FaultPrompt:
     Args:
         execute: Executes a command line, and returns the response text.
         record_phase: Records a phase change: `record_phase(phase, **fields)`.
+        on_answered: Called whenever a question closes.
         predefined_answers: Answers to use in order, without freezing the run. None asks the user.
     """
 
@@ -61,6 +62,7 @@ class FaultPrompt:
         processes: Processes,
         execute: Callable[[str], str],
         record_phase: Callable[..., None],
+        on_answered: Callable[[], None],
         predefined_answers: tuple[str, ...] | None = None,
     ) -> None:
         self._timeline = timeline
@@ -68,6 +70,7 @@ class FaultPrompt:
         self._processes = processes
         self._execute = execute
         self._record_phase = record_phase
+        self._on_answered = on_answered
         self._predefined_answers = None if predefined_answers is None else iter(predefined_answers)
         self._decisions: dict[_RollingFault, _Decision] = {}
         self._due: list[_DueFault] = []  # the faults of the open question
@@ -114,6 +117,7 @@ class FaultPrompt:
             return response
         self._apply_decision(self._due, is_approved=is_approved)
         self._due = []
+        self._on_answered()
         self._freezer.unfreeze_after_answer(lambda: self._record_phase("goes on", answer=text))
         return response
 

@@ -153,6 +153,7 @@ class Orchestrator:
             self._processes,
             self._execute_fault_command,
             self._record_phase,
+            self._state_changed.set,
             plan.options.answers,
         )
         if plan.options.is_manual:
@@ -338,7 +339,6 @@ class Orchestrator:
             self.freezer.request_freeze()
             return "run frozen"
         if text == RESUME:
-            self._state_changed.set()
             self.freezer.request_unfreeze()
             return "run resumed"
         if self._prompt.has_open_question:

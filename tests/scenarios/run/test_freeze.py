@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -72,3 +73,9 @@ async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRu
     assert outcome.run_dir.endswith("-broken")
     assert run.workload_elapsed_s < 4 * TTL_S
     assert verify(Path(outcome.run_dir)).verdict == "FAIL"
+
+
+async def test_workload_starts_after_a_predefined_answer_skips_the_initial_fault(real_runs: RealRuns) -> None:
+    options = RunOptions(seed=7, is_manual=True, answers=(NO_FAULT,))
+    run = await asyncio.wait_for(run_with_answer(real_runs, options, slug="retry-double-charge"), 120)
+    assert (run.answers[0], run.faults, outcome_of(run).error) == (NO_FAULT, (), "")

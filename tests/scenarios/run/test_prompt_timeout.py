@@ -72,7 +72,7 @@ async def test_freeze_that_ends_without_an_answer_skips_the_fault(
 
     servers = SimpleNamespace(exempt_from_freeze=(), suspend_expiry=_nothing, resume_expiry=_nothing)
     freezer = RunFreezer(str(tmp_path / "clock"), timeline.processes, processes, servers)  # type: ignore[arg-type]
-    prompt = FaultPrompt(timeline, freezer, processes, str, tell)  # type: ignore[arg-type]
+    prompt = FaultPrompt(timeline, freezer, processes, str, tell, lambda: None)  # type: ignore[arg-type]
     timeline.request_approval = prompt.ask
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         freezer.begin(tasks)
