@@ -37,7 +37,7 @@ from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
 from scenarios.metamorphic import MetamorphicCase
-from scenarios.original_reports import ReportRow, load_report_rows
+from scenarios.original_reports import IncidentSummary, load_report_rows
 from scenarios.packs.code import PackOracle, PackWorkload, check_process_module, is_builtin_module
 from scenarios.packs.discovery import SPEC_FILE as SPEC_FILE
 from scenarios.packs.discovery import find_incidents, incident_directory, looks_like_path
@@ -102,7 +102,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
         pack: The directory of an incident that is not built in.
     """
 
-    row: ReportRow
+    row: IncidentSummary
     spec: IncidentSpec | None
     error: str = ""
     pack: Path | None = None
@@ -138,7 +138,7 @@ def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
     return [_build_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
 
 
-def _build_entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
+def _build_entry(row: IncidentSummary, scan: SpecScan) -> CatalogEntry:
     return CatalogEntry(
         row,
         next((spec for spec in scan.specs if spec.slug == row.slug), None),
@@ -417,7 +417,7 @@ def _read_pack(directory: Path) -> CatalogEntry:
         spec = _parse_cached(read_spec_text(file), display_path(file))
     except UsageError as error:
         named = (slug for slug, path in REGISTRY.named.items() if path == directory)  # edited since it was named
-        row = ReportRow(
+        row = IncidentSummary(
             0, next(named, suggest_slug(directory.name)), CUSTOM_FAMILY, "", OriginalReport(display_path(directory))
         )
         hint = (
@@ -428,7 +428,7 @@ def _read_pack(directory: Path) -> CatalogEntry:
         return CatalogEntry(row, None, _summarize_errors(error) + hint, directory)
     # Packs have no incident number.
     info = msgspec.structs.replace(spec.scenario, n=0)
-    row = ReportRow(0, info.slug, info.family, info.mechanism, spec.report)
+    row = IncidentSummary(0, info.slug, info.family, info.mechanism, spec.report)
     return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)
 
 

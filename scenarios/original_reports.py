@@ -19,11 +19,10 @@ from scenarios.spec.incident import Mechanism, OriginalReport
 FILE = Path(__file__).with_name("seed.toml")
 
 
-class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One `[[incident]]` table of `seed.toml`.
+class IncidentSummary(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The catalog data of one incident, implemented or not. For a built-in incident, it is a table of `seed.toml`.
 
-    Attributes:
-        family: The group under which the original reports list the incident.
+    `family` and `mechanism` are as in `ScenarioInfo`.
     """
 
     n: int = msgspec.field(name="n")
@@ -34,11 +33,11 @@ class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    incident: tuple[ReportRow, ...]
+    incident: tuple[IncidentSummary, ...]
 
 
 @cache
-def load_report_rows() -> tuple[ReportRow, ...]:
+def load_report_rows() -> tuple[IncidentSummary, ...]:
     """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _ReportsFile).incident

@@ -8,8 +8,8 @@ The runner (`scenarios.run`) starts the processes and injects the faults. A typi
 
 A process injects a fault at a failpoint, which is a named place in its code. A hit is one pass through a failpoint.
 
-Two fields are common to several messages. `name` is the name of the process that sends the message. `step` identifies a
-fault by its index among the run's faults.
+Two fields are common to several messages. `name` is the name of the process that sends the message. `fault_index`
+identifies one of the run's faults.
 
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
@@ -60,11 +60,10 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     Attributes:
         action: The type of the fault, such as "pause" or "delay".
         nth: The number of the hit that triggers the fault.
-        hold: Whether earlier hits wait at the failpoint until the fault is triggered, so that it affects them too. A
-            number N makes only the last N of them wait.
-        ms: The duration of a "delay" fault.
-        field, hits_left: An alternative to `nth`, which selects hits by a value that the process passes to the
-            failpoint. With "order" and `{"o7": 2}`, the next two hits for the order o7 trigger the fault.
+        block_earlier_hits: Makes the hits before the `nth` wait at the failpoint: all if true, or the last N.
+        delay_ms: The duration of a "delay" fault.
+        match_field: If set, `nth` is ignored, and hits are selected by this argument of the failpoint, such as "order".
+        hits_left_by_value: How many more hits trigger the fault for each value of that argument, such as `{"o7": 2}`.
     """
 
     failpoint: str
@@ -134,7 +133,7 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
 
 
 class FailpointFired(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
-    """Reports that a failpoint is injecting its fault. `value` is the hit's value of `Arm.field`, if that is set."""
+    """Reports that a failpoint is injecting its fault. `operation_id` is its `Arm.match_field` value, or ""."""
 
     name: str
     step: int
@@ -156,7 +155,7 @@ class SkewApplied(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
 
 
 class ResponseIntercepted(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """Reports that a proxy dropped or delayed an RPC response. `value` is the request value that was matched."""
+    """Reports that a proxy dropped or delayed an RPC response. `operation_id` is, for example, its order ID."""
 
     name: str
     step: int

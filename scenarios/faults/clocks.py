@@ -15,7 +15,8 @@ from collections.abc import Callable, Container, Iterable
 from cluster.commands.model import Command, Skew
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
-from scenarios.faults.log import CallLater, FaultLog, FaultStep
+from scenarios.faults.log import CallLater, FaultLog
+from scenarios.faults.steps import FaultStep
 from scenarios.record_writer import now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.spec.faults import Fault

@@ -14,7 +14,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 
-from scenarios.faults.log import CallLater, FaultLog, FaultStep
+from scenarios.faults.log import CallLater, FaultLog
+from scenarios.faults.steps import FaultStep
 from scenarios.record_writer import now_ns
 from scenarios.spec.faults import RESPONSE_FAULTS, Fault
 from scenarios.spec.link_rules import ActiveNetworkFault, LinkRule, ResponseFault, rules_by_link

@@ -1,13 +1,12 @@
 """Writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
-Each fault of a run is a step (`FaultStep`), such as "pause w1 for 3 s". A step either comes from the incident spec or
-is manual, which means that the user entered it. Its targets are the processes or proxies that it acts on. The log has a
-line for each phase that a step reaches:
+Each fault (`FaultStep`) acts on *targets*, which are processes or proxies. The log has a line for each phase that a
+fault reaches:
 
-- "chosen": the user approved the step, in a run that prompts before each fault.
-- "landed": all targets have confirmed that the step is in effect. A step that never took effect has no such line.
-- "hit": the step affected one operation, for example by dropping one RPC response. A step can have many hits.
-- "ended": all targets have confirmed that the step is no longer in effect, or the run has ended.
+- "chosen": the user approved it, in a run that prompts before each fault.
+- "landed": all targets have confirmed that it is in effect. A fault that never took effect has no such line.
+- "hit": it affected one operation, for example by dropping one RPC response. A fault can have many hits.
+- "ended": all targets have confirmed that it is no longer in effect, or the run has ended.
 
 The lines are in time order, which can vary between runs. To check that two runs had the same faults, compare their
 `comparable_log`.
@@ -15,90 +14,16 @@ The lines are in time order, which can vary between runs. To check that two runs
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any
 
-import msgspec
-
+from scenarios.faults.steps import MANUAL_INDEX, FaultStep
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER, Records
-from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
-from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
-from scenarios.spec.settings import condition_holds
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
-# The step number that the log shows for all manual steps. In memory, they have the indexes -2, -3 and so on.
-MANUAL_INDEX = -1
 _PHASES = ("chosen", "landed", "hit", "ended")
 _FIELDS_VARYING_BETWEEN_RUNS = ("mono_ns", "who")
-
-
-class FaultStep(msgspec.Struct, frozen=True, eq=False):
-    """A fault with its durations evaluated for this run. Steps are compared by identity.
-
-    Attributes:
-        index: The fault's position in the spec; negative for a manual fault.
-        trigger: The event in a process that starts the fault. None if it starts at `at_ms` or on the user's command.
-        at_ms: The start time, counted from the start of the workload; None if the step is not timed.
-        after_ms: The delay between the triggering event and the fault.
-        duration_ms: How long the fault lasts, or None for no time limit. For a fault that holds back RPC responses,
-            this is the delay of each response instead.
-        delay_ms, jitter_ms: The latency and jitter that a latency fault adds to its links.
-        skew_ms: The wall clock offset of a skew fault.
-    """
-
-    index: int
-    fault: Fault
-    trigger: Trigger | None
-    at_ms: float | None
-    after_ms: float
-    duration_ms: float | None
-    delay_ms: float
-    jitter_ms: float
-    skew_ms: float = 0.0
-
-    @property
-    def is_manual(self) -> bool:
-        """Whether the user injected this step, and may therefore also undo it."""
-        return self.index <= MANUAL_INDEX
-
-    @property
-    def has_end(self) -> bool:
-        """Whether the step can have an "ended" line. A connection reset, for example, is instantaneous and has none."""
-        return (
-            self.duration_ms is not None
-            or self.fault.do == "pause"
-            or (self.fault.do in LINK_FAULTS and self.fault.do != "reset")
-        )
-
-    @property
-    def undone_after_ms(self) -> float | None:
-        """The time from the step's start until it is undone, or None if no timer undoes it."""
-        # A fault that drops or holds back RPC responses is limited by its number of hits, not by time.
-        return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
-
-
-def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[FaultStep, ...]:
-    """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
-
-    def evaluate_ms(text: str | float) -> float:
-        return duration_ms(text, settings, scale)
-
-    return tuple(
-        FaultStep(
-            index,
-            fault,
-            parse_trigger(fault.on) if fault.on else None,
-            None if fault.at_ms is None else evaluate_ms(fault.at_ms),
-            evaluate_ms(fault.after_ms),
-            None if fault.ms == "" else evaluate_ms(fault.ms),
-            evaluate_ms(fault.delay_ms),
-            evaluate_ms(fault.jitter_ms),
-            fault.skew_ms * scale,
-        )
-        for index, fault in enumerate(faults)
-        if condition_holds(fault.when, settings)
-    )
 
 
 class FaultLog:
@@ -133,13 +58,9 @@ class FaultLog:
         """Return whether all targets have confirmed that the step is in effect."""
         return step in self._landed
 
-    def log_hit(self, step: FaultStep, value: str, at_us: int) -> None:
-        """Log that a step affected one operation.
-
-        If the step applies only to certain operations, `value` identifies this one, for example by its order ID.
-        Otherwise `value` is "".
-        """
-        self._write_line(step, "hit", at_us, value=value)
+    def log_hit(self, step: FaultStep, operation_id: str, at_us: int) -> None:
+        """Log that a step affected one operation. `operation_id` is the value that `Fault.where` matched, or ""."""
+        self._write_line(step, "hit", at_us, value=operation_id)
 
     def confirm_end(self, step: FaultStep, target: str, at_us: int) -> None:
         """Record that the step has ended on one target, and log its end once it has ended on all."""
@@ -176,9 +97,9 @@ class FaultLog:
 
     def _write_line(self, step: FaultStep, phase: str, at_us: int, **fields: Any) -> None:
         fault = step.fault
-        number = max(step.index, MANUAL_INDEX)
+        index = max(step.index, MANUAL_INDEX)
         line = {
-            "step": number,
+            "step": index,
             "phase": phase,
             "do": fault.do,
             "target": fault.target,

@@ -1,10 +1,9 @@
-"""Executes the user's link fault commands during an incident run, and logs them like the spec's faults.
+"""Executes the user's network fault commands, such as `partition w1 | redis`, during an incident run.
 
-A link is the network path from one process to another. Each command becomes a step (`FaultStep`), one fault of the run.
+A link from one process to another supports faults if it has a proxy, or if it connects two servers that faultline
+implements itself. A command is rejected unless it selects at least one such link.
 
-Invariants:
-- A command is rejected with a one-line error if none of its links has a proxy or belongs to a built-in cluster.
-- Concurrent faults compose with each other and with the spec's, and each ends independently.
+Invariant: concurrent faults compose with each other and with the spec's, and each ends independently.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from cluster.commands.model import (
 )
 from cluster.core.errors import UsageError
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.log import FaultStep
+from scenarios.faults.steps import FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import Fault, FaultType
@@ -46,8 +45,8 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
     delay_us: int = 0
     jitter_us: int = 0
     loss_probability: float = 0.0  # per message, from 0 to 1
-    hits: int = 1  # how many RPC responses to drop or hold
-    where: dict[str, tuple[str, ...]] = {}  # request field -> the values whose responses are dropped or held
+    response_count: int = 1  # how many RPC responses to drop or hold
+    request_filter: dict[str, tuple[str, ...]] = {}  # request field -> the values whose responses are dropped or held
 
 
 class ManualLinkFaults:
@@ -112,17 +111,17 @@ class ManualLinkFaults:
                 return _LinkFaultRequest(
                     "cut", f"{' '.join(targets)} | all others", self._links_touching(targets), for_us
                 )
-            case Latency(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
+            case Latency(links=selector, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
-                    "slow", _format_links(links), self._links_between(links), for_us, delay_us, jitter_us
+                    "slow", _format_selector(selector), self._selected_by(selector), for_us, delay_us, jitter_us
                 )
             case DropResponse(caller=caller, callee=callee):
                 return self._build_response_fault_request(command, "drop_response", caller, callee)
             case HoldResponse(caller=caller, callee=callee, hold_us=hold_us):
                 return self._build_response_fault_request(command, "hold_response", caller, callee, hold_us)
-            case RandomLinkFault(verb="loss", links=links, for_us=for_us, chance=chance):
+            case RandomLinkFault(verb="loss", links=selector, for_us=for_us, chance=chance):
                 return _LinkFaultRequest(
-                    "loss", _format_links(links), self._links_between(links), for_us, loss_probability=chance
+                    "loss", _format_selector(selector), self._selected_by(selector), for_us, loss_probability=chance
                 )
         return None
 
@@ -138,13 +137,18 @@ class ManualLinkFaults:
         where = {command.field: command.values} if command.field else {}
         target = f"{caller} > {callee}"
         return _LinkFaultRequest(
-            fault_type, target, frozenset({(caller, callee)}), hold_us, hits=command.hits, where=where
+            fault_type,
+            target,
+            frozenset({(caller, callee)}),
+            hold_us,
+            response_count=command.hits,
+            request_filter=where,
         )
 
-    def _links_between(self, links: Links) -> frozenset[DirectedLink]:
-        if not links.target:
-            return self._links_touching(links.source)
-        return crossing_pairs(LinkTarget((links.source, links.target), one_way=True), self._resolve_target)
+    def _selected_by(self, selector: Links) -> frozenset[DirectedLink]:
+        if not selector.target:
+            return self._links_touching(selector.source)
+        return crossing_pairs(LinkTarget((selector.source, selector.target), one_way=True), self._resolve_target)
 
     def _links_touching(self, targets: Iterable[str]) -> frozenset[DirectedLink]:
         """Return every link from or to the named processes."""
@@ -157,8 +161,8 @@ class ManualLinkFaults:
             target=request.target,
             on=MANUAL_TRIGGER,
             percent=request.loss_probability * 100,
-            hits=request.hits,
-            where=request.where,
+            hits=request.response_count,
+            where=request.request_filter,
         )
         ms = request.duration_us / 1_000 if request.duration_us else None
         return self._create_step(
@@ -177,5 +181,5 @@ class ManualLinkFaults:
         return f"heal {', '.join(step.fault.target for step in healed)}" if healed else ""
 
 
-def _format_links(links: Links) -> str:
-    return " > ".join(" ".join(side) for side in (links.source, links.target) if side)
+def _format_selector(selector: Links) -> str:
+    return " > ".join(" ".join(side) for side in (selector.source, selector.target) if side)

@@ -18,7 +18,8 @@ import signal
 from collections.abc import Callable, Iterable
 from typing import Literal
 
-from scenarios.faults.log import CallLater, FaultLog, FaultStep
+from scenarios.faults.log import CallLater, FaultLog
+from scenarios.faults.steps import FaultStep
 from scenarios.record_writer import now_ns
 
 ProcessState = Literal["up", "paused", "gone"]

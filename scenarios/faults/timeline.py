@@ -1,16 +1,17 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-Each fault of a run is a step (`FaultStep`). The user can enter a manual step at any time. The other steps are planned
-in the incident spec, and start in one of three ways:
+A `FaultStep` is a fault with its durations evaluated for this run. The user can enter one at any time. Those from the
+incident spec start in one of three ways:
 
 - At a time, such as 2 s after the workload starts. A step at time 0 is in effect before the workload starts.
 - After a trace event, in which a process reports something about itself, such as acquiring a lock.
 - At a failpoint, a named place in a process's code. Before the workload starts, the process is sent an `Arm` message.
   When the process then hits (reaches) the failpoint, it pauses, kills or delays itself.
 
-A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
+Some steps affect a fixed number of operations: they delay the next few hits, or drop the next few RPC responses. The
+timeline counts these operations, also across restarts.
 
-A run can also prompt the user to approve each planned step before it starts (see `scenarios.run.fault_prompt`).
+A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
 """
 
 from __future__ import annotations
@@ -26,8 +27,9 @@ import msgspec
 from cluster.core.errors import UsageError
 from scenarios.faults.clocks import ClockFaults
 from scenarios.faults.links import LinkFaults, LinkInjector, selected_field_values
-from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep, build_steps
+from scenarios.faults.log import FaultLog
 from scenarios.faults.processes import ProcessFaults
+from scenarios.faults.steps import MANUAL_INDEX, FaultStep, build_steps
 from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
@@ -87,9 +89,8 @@ class Timeline:
 
     Attributes:
         processes, links, clocks: The handlers of process, link and clock faults.
-        request_approval: The callback that asks the user to approve steps, or None if no approval is needed. Its
-            arguments are the steps that are due and the process that is waiting at their failpoint ("" if there is
-            none). Once the user answers, call `approve` or `skip_steps`.
+        request_approval: If set, it is called instead of starting the spec's steps (see `FaultPrompt.ask`). They then
+            wait for `approve` or `skip_steps`.
     """
 
     def __init__(
@@ -129,15 +130,15 @@ class Timeline:
         self._by_index[step.index] = step
         return step
 
-    def arm_manually(self, event: str, process: str, fault_type: FaultType, duration_ms: float | None) -> Arm:
-        """Create a manual step for the next hit of the failpoint `event`, and return its `Arm` message.
+    def arm_manually(self, failpoint: str, process: str, fault_type: FaultType, duration_ms: float | None) -> Arm:
+        """Create a manual step for the next hit of a failpoint, and return its `Arm` message.
 
         `duration_ms` is None for a fault that is never undone.
         """
-        nth = self._event_counts[event, process] + 1
+        nth = self._event_counts[failpoint, process] + 1
         step = self.create_manual_step(
             Fault(do=fault_type, target=process, on=MANUAL_TRIGGER, nth=nth),
-            trigger=Trigger("failpoint", event, process),
+            trigger=Trigger("failpoint", failpoint, process),
             duration_ms=duration_ms,
         )
         # Keep the step, so that the failpoint is armed again if the process restarts before the hit.
@@ -173,7 +174,7 @@ class Timeline:
         }
 
     def arm_messages(self, process: str) -> list[Arm]:
-        """Return the `Arm` messages for a starting process. After a restart, only the remaining hits are armed."""
+        """Return the `Arm` messages for a starting process. Hits before a restart still count."""
         arms = (
             self._build_arm_message(step)
             for step in self._steps
@@ -210,18 +211,17 @@ class Timeline:
             if step.fault.nth == self._event_counts[event, process]:
                 self._schedule_step(step, step.after_ms)
 
-    def on_failpoint(self, process: str, index: int, value: str) -> None:
+    def on_failpoint(self, process: str, index: int, operation_id: str) -> None:
         """Handle a process's report that it has hit the armed failpoint of step `index`.
 
-        If the step applies only to certain operations, `value` identifies this one, for example by its order ID.
-        Otherwise `value` is "".
+        `operation_id` is the value that `Fault.where` matched, such as an order ID, or "".
         """
         step = self._by_index[index]
-        self._hits[index, value] += 1
+        self._hits[index, operation_id] += 1
         if self.request_approval is not None and self._needs_approval(step):
             self.request_approval((step,), process)
         elif step.fault.do == "delay":
-            self.log.log_hit(step, value, now_ns() // 1_000)
+            self.log.log_hit(step, operation_id, now_ns() // 1_000)
         else:
             self.processes.begin(step, (process,), is_already_signaled=True)
 
@@ -288,14 +288,11 @@ class Timeline:
         """Handle an acknowledgement that the proxy or cluster `injector` has applied this version of the link rules."""
         self.links.on_rules_applied(injector, version, now_ns() // 1_000)
 
-    def on_response_fault(self, index: int, value: str) -> None:
-        """Log that a proxy dropped or held a response for step `index`. End a manual step after its last response.
-
-        `value` identifies the operation, as in `on_failpoint`.
-        """
+    def on_response_fault(self, index: int, operation_id: str) -> None:
+        """Log that a proxy dropped or held an RPC response for step `index`. `operation_id` is as in `on_failpoint`."""
         step = self._by_index[index]
-        self.log.log_hit(step, value, now_ns() // 1_000)
-        self._hits[index, value] += 1
+        self.log.log_hit(step, operation_id, now_ns() // 1_000)
+        self._hits[index, operation_id] += 1
         if step.fault.on == MANUAL_TRIGGER and all(
             self._hits[index, selected] >= step.fault.hits for selected in selected_field_values(step.fault)
         ):

@@ -1,7 +1,7 @@
 """A payment service process: charges and refunds in SQLite, with a ledger, optional fencing and idempotency keys.
 
-Process arguments (all optional):
-    remembers: The name of the setting that turns idempotency keys on and off. Without it, keys are ignored.
+Process arguments, which all configure idempotency keys and are optional:
+    remembers: The name of the setting that turns the keys on and off, such as "idempotency". Without it, they are off.
     store: Where the result for each key is stored. Required with `remembers`.
         - "same_txn": In SQLite, in the transaction of the charge or refund.
         - "separate": In SQLite, in a later transaction.
@@ -29,7 +29,7 @@ from __future__ import annotations
 
 import sqlite3
 from functools import partial
-from typing import Any
+from typing import Any, Literal, NamedTuple
 
 from scenarios.kit import fence, idempotency, ledger_outbox
 from scenarios.kit.database import open_db, transaction
@@ -41,6 +41,13 @@ from scenarios.kit.rpc import OK, STALE, serve
 DAY_MS = 86_400_000.0
 # Excluded from the request fingerprint, because they can differ between attempts at the same operation.
 REQUEST_METADATA = ("key", "caller", "request")
+
+OperationKind = Literal["charged", "refunded"]  # the kind of an operation's ledger record
+
+
+class TransactionResult(NamedTuple):
+    row: int  # the ID of the inserted row, or 0 if the operation was rejected
+    newer_token: int | None  # the fencing token that caused the rejection
 
 
 async def main(process: Process) -> None:
@@ -85,11 +92,7 @@ async def _build_idempotency_guard(process: Process, db: sqlite3.Connection) -> 
 
 
 class Payd:
-    """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`.
-
-    In the other methods, an effect is one charge or refund, and `kind` is its ledger record kind: "charged" or
-    "refunded". `store_result` is the callback that stores the response for the idempotency key inside the transaction.
-    """
+    """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`."""
 
     def __init__(
         self, db: sqlite3.Connection, ledger: Ledger, process: Process, guard: IdempotencyGuard | None
@@ -117,7 +120,7 @@ class Payd:
         """Record a refund. The arguments and responses are those of `charge`."""
         return await self._serve_request("refunded", args)
 
-    async def _serve_request(self, kind: str, args: dict[str, Any]) -> StatusAndBody:
+    async def _serve_request(self, kind: OperationKind, args: dict[str, Any]) -> StatusAndBody:
         """Execute a charge or refund, through the idempotency guard if keys are enabled and the request has one."""
         key = args.get("key")
         if (
@@ -125,16 +128,16 @@ class Payd:
             or not key
             or self._process.setting(self._process.args["remembers"]) == "off"
         ):
-            return await self._execute_effect(kind, args, lambda _response: None)
+            return await self._execute_operation(kind, args, lambda _response: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
-        effect = partial(self._execute_effect, kind, args)
-        outcome, response = await self._idempotency_guard.serve(key, request, effect)
+        operation = partial(self._execute_operation, kind, args)
+        outcome, response = await self._idempotency_guard.serve(key, request, operation)
         if outcome != "done":
             await self._ledger.append(outcome, **args, receipt=response[1].get("receipt", ""))
         return response
 
-    async def _execute_effect(
-        self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
+    async def _execute_operation(
+        self, kind: OperationKind, args: dict[str, Any], store_result: StoreResultCallback
     ) -> StatusAndBody:
         """Commit a charge or refund and append it to the ledger, or reject it if its fencing token is stale."""
         await self._process.failpoint("payd.in_flight", **args)
@@ -146,17 +149,19 @@ class Payd:
         await self._process.failpoint("payd.committed", **args)
         return OK, {"receipt": _format_receipt_id(kind, row)}
 
-    def transact(self, kind: str, args: dict[str, Any], store_result: StoreResultCallback) -> tuple[int, int | None]:
-        """Check the fencing token and record the effect in one transaction.
+    def transact(
+        self, kind: OperationKind, args: dict[str, Any], store_result: StoreResultCallback
+    ) -> TransactionResult:
+        """Check the fencing token and record the operation in one transaction.
 
-        Return `(row ID, None)` on success, or `(0, newer token)` if the token is stale.
+        `store_result` is called inside the transaction, to store the response under the idempotency key.
         """
         with transaction(self._db):
             return self._check_token_and_insert(kind, args, store_result)
 
     def _check_token_and_insert(
-        self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
-    ) -> tuple[int, int | None]:
+        self, kind: OperationKind, args: dict[str, Any], store_result: StoreResultCallback
+    ) -> TransactionResult:
         newer_token = None
         if self._process.setting("fencing", "off") == "on":
             newer_token = fence.admit(self._db, args["order"], args["token"])
@@ -164,8 +169,8 @@ class Payd:
         if newer_token is None:
             row = ledger_outbox.insert_entry(self._db, kind, args, args.get("order")).row
             store_result((OK, {"receipt": _format_receipt_id(kind, row)}))
-        return row, newer_token
+        return TransactionResult(row, newer_token)
 
 
-def _format_receipt_id(kind: str, row: int) -> str:
+def _format_receipt_id(kind: OperationKind, row: int) -> str:
     return f"{kind}-{row}"

@@ -6,21 +6,11 @@ This is the API for an incident's `oracle.py`, which may read nothing else. The 
 
 from __future__ import annotations
 
+from scenarios.records.lines import Line, RecordsDamaged
+from scenarios.records.oracle_result import OracleResult
 from scenarios.records.outcome import Evidence
-from scenarios.records.reader import (
-    MANUAL_TRIGGER,
-    SIGKILL_STATUS,
-    IntentOutcomes,
-    Line,
-    OracleResult,
-    Pause,
-    Records,
-    RecordsDamaged,
-    RunParams,
-    arrived_exactly_once,
-    classify_intents,
-    first_dump_ns,
-)
+from scenarios.records.queries import IntentOutcomes, arrived_exactly_once, classify_intents, first_dump_ns
+from scenarios.records.reader import MANUAL_TRIGGER, SIGKILL_STATUS, Pause, Records, RunParams
 
 Violation = Evidence  # two names for one type: a single violation, with the records that prove it
 

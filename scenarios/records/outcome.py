@@ -1,7 +1,7 @@
-"""Value types for the result of an incident run, shared by the oracles, `verdict.json` and the user interfaces.
+"""The result of an incident run, as `verdict.json` stores it and the user interfaces show it.
 
-An oracle is the module that checks an incident's records for violations. It also reports conditions, which show that
-the run exercised the failure. The verdict VACUOUS means that a condition was not met, so the run is inconclusive.
+The incident's oracle finds the violations in a run's records. It also checks *coverage conditions*, such as "the lock
+expired during the pause", which show that the run exercised the failure. If one is unmet, the verdict is VACUOUS.
 """
 
 from __future__ import annotations
@@ -27,6 +27,10 @@ def variant_name(variant: str) -> str:
 def format_incident_number(number: int) -> str:
     """Format an incident's number as two characters. The number 0 (not built in) is shown as a dash."""
     return f"{number:02}" if number else "--"
+
+
+def format_violation_count(count: int) -> str:
+    return f"{count} violation{'s' * (count != 1)}"
 
 
 def fault_name(fault_type: str) -> str:
@@ -66,7 +70,7 @@ def _parse_subjects_from_text(text: str) -> tuple[str, ...]:
 
 
 class Violations(msgspec.Struct, frozen=True):
-    """The violations of a run. `count` is the total; `evidence` holds at most the first `EVIDENCE_MAX`."""
+    """The violations of a run. `count` is the total, and `evidence` holds at most the first `EVIDENCE_MAX` of them."""
 
     count: int
     by_rule: dict[str, int]
@@ -78,10 +82,10 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
 
     Attributes:
         at_ms: The time since the run started.
-        how: A description, such as "SIGKILL from outside".
+        how: The cause, such as "SIGKILL from outside".
         exit_code: None if a signal ended the process.
         last_output: The last lines of its output.
-        by_itself: Whether it exited on its own, rather than by a signal from another process.
+        by_itself: False if a signal from another process ended it.
     """
 
     process: str
@@ -112,7 +116,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
     Attributes:
         settings: The settings at the start of the run.
-        coverage: Whether each of the oracle's conditions was met, by its key (see `coverage_labels`).
+        coverage: Whether each coverage condition was met, by its stored key.
         error: The reason for an ERROR verdict; otherwise empty.
         manual_action_log: The user's manual actions during the run.
         write_error: Why `verdict.json` could not be written; otherwise empty. Without that file, the verdict is still

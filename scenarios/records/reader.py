@@ -2,13 +2,13 @@
 
 These files are the only input of the incident's oracle (`oracle.py`), which checks the finished run for violations. For
 example, an oracle calls `Records.ledger("payd")` to look for an order that the payment service charged twice, and
-returns what it found as an `OracleResult`.
+returns the violations that it found.
 
 The directory contains these files. Each line of a `.jsonl` file is one record, which is read as a `Line`.
 
     version.json        the format version
     params.json         the run's parameters
-    truth.json          the generated workload
+    truth.json          the workload, as generated from the seed
     faults.jsonl        the injected faults
     supervisor.jsonl    process starts, stops and exits, as observed by their parent
     phases.jsonl        the phases of the run
@@ -24,35 +24,32 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 
-from cluster.core.errors import UNDECODABLE, FaultlineError
+from cluster.core.errors import UNDECODABLE
 from cluster.text.documents import DocumentError, check_json_structure
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
-from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
-from scenarios.records.outcome import Evidence, fault_name
+from scenarios.record_writer import GENESIS_HASH, digest
+from scenarios.records.lines import Line as Line  # MOVED
+from scenarios.records.lines import RecordsDamaged as RecordsDamaged  # MOVED
+from scenarios.records.lines import decode_record
+from scenarios.records.oracle_result import OracleResult as OracleResult  # MOVED
+from scenarios.records.outcome import fault_name
+from scenarios.records.queries import IN_PROGRESS as IN_PROGRESS  # MOVED
+from scenarios.records.queries import IntentOutcomes as IntentOutcomes  # MOVED
+from scenarios.records.queries import arrived_exactly_once as arrived_exactly_once  # MOVED
+from scenarios.records.queries import classify_intents as classify_intents  # MOVED
+from scenarios.records.queries import first_dump_ns as first_dump_ns  # MOVED
 from scenarios.records.version import check_version
 
-# The records of `faults.jsonl` that mean that a fault took effect, as (`phase` field, whether it is a `delay` fault).
-_IN_EFFECT_LOG_LINES = (("landed", False), ("hit", True))
 MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
-IN_PROGRESS = 409  # the response status for "still in progress"; the client retries
 T = TypeVar("T")
-
-
-class RecordsDamaged(FaultlineError):
-    """The records are damaged. `where` is the file and line, and `reason` the problem."""
-
-    def __init__(self, where: str, reason: str) -> None:
-        super().__init__(f"{where}: {reason}")
-        self.where = where
-        self.reason = reason
 
 
 class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -65,68 +62,11 @@ class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     scale: float = 1.0
 
 
-class Line(msgspec.Struct, frozen=True):
-    """One record and its location (`ledger/payd.jsonl:12`). Indexing a missing field raises `RecordsDamaged`."""
-
-    where: str
-    data: dict[str, Any]
-
-    def __getitem__(self, field: str) -> Any:
-        try:
-            return self.data[field]
-        except KeyError:
-            raise RecordsDamaged(self.where, f"record has no field {field!r}") from None
-
-    def get(self, field: str) -> Any:
-        return self.data.get(field)
-
-
-class OracleResult(msgspec.Struct, frozen=True):
-    """An oracle's result, from which the verdict is computed.
-
-    Besides the violations, it has three sets of conditions. Each set maps a label to whether the condition was met. A
-    run passes only if it meets all conditions.
-
-    Attributes:
-        violations: The definite violations. Unfinished work is not a violation; report it in `finished`.
-        coverage: Conditions that show that the run exercised the failure. If one is unmet, the run is inconclusive
-            (VACUOUS), even if it has violations.
-        metrics: Numbers for the run's report.
-        fixed: Conditions that show that the fix took effect, such as "a stale write was rejected". If one is unmet, a
-            run that would otherwise pass is inconclusive.
-        finished: Conditions that show that all work completed. They affect the verdict as `fixed` does.
-    """
-
-    violations: tuple[Evidence, ...]
-    coverage: dict[str, bool]
-    metrics: dict[str, int | float] = {}
-    fixed: dict[str, bool] = msgspec.field(default_factory=dict, name="cured")
-    finished: dict[str, bool] = {}
-
-
 class Pause(msgspec.Struct, frozen=True):
     """A period in which a process was stopped. `until_ns` is None if it was never resumed."""
 
     from_ns: int
     until_ns: int | None
-
-
-class IntentOutcomes(msgspec.Struct, frozen=True):
-    """The outcomes of a client's intents, by intent ID, each with the history record that shows it.
-
-    An intent is one logical operation, such as a payment. The client may send several requests for it.
-
-    Attributes:
-        succeeded: Intents that succeeded.
-        rejected: Intents that were definitively rejected.
-        given_up: Intents that the client stopped retrying after too many timeouts. They may have taken effect.
-        unfinished: The IDs of the intents that had none of these outcomes when the run ended.
-    """
-
-    succeeded: dict[str, Line]
-    rejected: dict[str, Line]
-    given_up: dict[str, Line]
-    unfinished: tuple[str, ...]
 
 
 class Records:
@@ -151,8 +91,7 @@ class Records:
     def fault_injected(self, kind: str = "") -> bool:
         """Return whether a fault of this type, such as "latency", took effect. By default, any type counts."""
         return any(
-            kind in ("", line["do"], fault_name(line["do"]))
-            and (line["phase"], line["do"] == "delay") in _IN_EFFECT_LOG_LINES
+            kind in ("", line["do"], fault_name(line["do"])) and _shows_fault_in_effect(line)
             for line in self.fault_log()
         )
 
@@ -161,8 +100,7 @@ class Records:
         done = (
             line
             for line in self.fault_log()
-            if line["phase"] == "chosen"
-            or (line["on"] == MANUAL_TRIGGER and (line["phase"], line["do"] == "delay") in _IN_EFFECT_LOG_LINES)
+            if line["phase"] == "chosen" or (line["on"] == MANUAL_TRIGGER and _shows_fault_in_effect(line))
         )
         return tuple(f"{line['do']} {line['target']}" for line in done)
 
@@ -297,7 +235,7 @@ class Records:
         if content and not content.endswith(b"\n"):
             raise RecordsDamaged(name, "file is truncated in the middle of a line")
         for number, raw in enumerate(content.splitlines(), 1):
-            yield raw, Line(f"{name}:{number}", _decode_record(raw, f"{name}:{number}"))
+            yield raw, Line(f"{name}:{number}", decode_record(raw, f"{name}:{number}"))
 
     def _read_bytes(self, name: str) -> bytes:
         """Read a file of the run. Raise `RecordsDamaged` if it is not a regular file or exceeds a limit."""
@@ -311,76 +249,8 @@ class Records:
         return content
 
 
-def classify_intents(intent_ids: Iterable[str], history: Iterable[Line], timeouts_max: int) -> IntentOutcomes:
-    """Classify intents by their outcome in a client's history.
-
-    The client gives up on an intent once it has had more than `timeouts_max` timeouts.
-    """
-    succeeded: dict[str, Line] = {}
-    refused: dict[str, Line] = {}
-    timeouts: dict[str, list[Line]] = {}
-    intents: dict[int, str] = {}
-    for line in history:
-        # A completion may hold only an error; its intent is then that of the request with the same index.
-        intent = intents.setdefault(line["index"], line["value"].get("intent", ""))
-        if line["type"] == "ok":
-            succeeded[intent] = line
-        elif line["type"] == "fail" and line["value"].get("status") not in (None, IN_PROGRESS):
-            refused[intent] = line
-        elif line["type"] == "info":
-            timeouts.setdefault(intent, []).append(line)
-    answered = succeeded.keys() | refused.keys()
-    given_up = {
-        intent_id: lines[-1]
-        for intent_id, lines in timeouts.items()
-        if intent_id not in answered and len(lines) > timeouts_max
-    }
-    return IntentOutcomes(
-        succeeded,
-        refused,
-        given_up,
-        tuple(intent_id for intent_id in dict.fromkeys(intent_ids) if intent_id not in answered | given_up.keys()),
-    )
-
-
-def first_dump_ns(dumps: Iterable[Line]) -> int:
-    """Return when the first of several disk dumps began. Later writes may be missing from the dumps.
-
-    A dump is a record of one database node's rows, which `scenarios.kit.storedump` writes.
-    """
-    return min((line.get("from_ns") or line["mono_ns"] for line in dumps), default=0)
-
-
-def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
-    """Return whether each request that passed a rate limiter reached the service behind it exactly once.
-
-    `sends` are the clients' history records (`scenarios.kit.traffic`), and `arrivals` are the service's ledger records.
-    """
-    sent = set[str]()
-    confirmed = 0
-    unanswered = 0
-    for line in sends:
-        value = line["value"]
-        if line["type"] == "invoke":
-            sent |= {*value["requests"]}
-            unanswered += len(value["requests"])
-        elif line["type"] == "ok":
-            forwarded = value.get("served", 0) + value.get("dropped", 0)
-            confirmed += forwarded
-            unanswered -= forwarded + value["refused"]
-    requests = [line["request"] for line in arrivals]
-    unique = len({*requests}) == len(requests)
-    # A request that got no response may be in the ledger or missing from it.
-    return unique and sent.issuperset(requests) and confirmed <= len(requests) <= confirmed + unanswered
-
-
-_decoder = msgspec.json.Decoder(dict[str, Any])
-
-
-def _decode_record(raw: bytes, where: str) -> dict[str, Any]:
-    if len(raw) > LINE_BYTES_MAX:
-        raise RecordsDamaged(where, f"line is longer than {LINE_BYTES_MAX} bytes")
-    try:
-        return _decoder.decode(raw)
-    except UNDECODABLE as error:
-        raise RecordsDamaged(where, f"line is not a JSON object: {error}") from None
+def _shows_fault_in_effect(line: Line) -> bool:
+    """Return whether a line of `faults.jsonl` shows that its fault took effect."""
+    # A `delay` fault has no effect until it delays an operation, which is logged as a hit.
+    phase: str = line["phase"]
+    return phase == ("hit" if line["do"] == "delay" else "landed")

@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import Callable
 from typing import NamedTuple
 
-from scenarios.faults.log import FaultStep
+from scenarios.faults.steps import FaultStep
 from scenarios.faults.timeline import Timeline
 from scenarios.run.freeze import RunFreezer
 from scenarios.run.processes import Processes

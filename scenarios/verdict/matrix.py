@@ -1,10 +1,8 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
-The command shows which settings fix an incident. Its output has two parts:
-- A list with one `Row` per run. It covers the broken variant, the fixed variant, and the broken variant with one
-  setting changed at a time.
-- A *cross table* (`Table`), if the spec's `[matrix]` names two settings (`scenarios.spec.matrix`). Every combination of
-  their values also runs, and has one `Cell`.
+The command shows which settings fix an incident. It lists the results of the broken variant, the fixed variant, and the
+broken variant with one setting changed at a time. If the spec's `[matrix]` names two settings, it also runs every
+combination of their values, and shows those results in a `CrossTable`.
 """
 
 from __future__ import annotations
@@ -19,26 +17,26 @@ from cluster.core.errors import UsageError
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.incident import IncidentSpec
 from scenarios.spec.settings import resolve_settings
-from scenarios.verdict.report import violations_by_rule
+from scenarios.verdict.run_summary import violations_by_rule
 
 _LINE_WIDTH = 80
 _COLUMN_SEPARATOR = "  "
 _NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
 _INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")
 
-Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
+Overrides = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """The result of one run. It is a row of the list, not of the cross table.
+    """The result of one run.
 
     Attributes:
-        changed: The run's name: its changes to the broken variant, such as "fencing=on", or the name of a variant.
-        rules: The number of violations of each of the incident's correctness rules, the most frequent first.
+        run_name: The run's changes to the broken variant, such as "fencing=on", or the name of a variant.
+        violations_by_rule: The number of violations of each rule, the most frequent first.
     """
 
-    changed: str
-    rules: dict[str, int]
+    changed: str = msgspec.field(name="changed")
+    rules: dict[str, int] = msgspec.field(name="rules")
     outcome: Outcome
 
 
@@ -46,15 +44,15 @@ class Cell(msgspec.Struct, frozen=True):
     """One cell of the cross table.
 
     Attributes:
-        row, column: The values of the two settings.
-        changed: The name of the run with these values, as in `Row.changed`.
+        row_value, column_value: The values of the two settings.
+        run_name: The name of the run with these values.
         starred: Whether the spec marks the cell with a star, which refers to the table's footnote.
         verdict: The run's verdict, or "" if the values conflict.
     """
 
-    row: str
-    column: str
-    changed: str
+    row: str = msgspec.field(name="row")
+    column: str = msgspec.field(name="column")
+    changed: str = msgspec.field(name="changed")
     starred: bool
     verdict: str = ""
     violations: int = 0
@@ -65,13 +63,13 @@ class Table(msgspec.Struct, frozen=True):
     """The results of crossing two settings, with the cells in row-major order.
 
     Attributes:
-        rows, columns: The names of the settings whose values label the rows and the columns.
+        row_setting, column_setting: The settings whose values label the rows and the columns.
         caption: The text above the table.
         footnote: The footnote for the starred cells.
     """
 
-    rows: str
-    columns: str
+    rows: str = msgspec.field(name="rows")
+    columns: str = msgspec.field(name="columns")
     caption: str = msgspec.field(name="says")
     footnote: str = msgspec.field(name="star")
     cells: tuple[Cell, ...]
@@ -80,11 +78,8 @@ class Table(msgspec.Struct, frozen=True):
 # ---- planning
 
 
-def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
-    """Plan the runs that change one or two settings. The unchanged broken and fixed variants are not included.
-
-    Map the settings of each run to the reason why it must be skipped, or to "" if it can run.
-    """
+def plan_runs(spec: IncidentSpec) -> dict[Overrides, str]:
+    """Return the runs that change one or two settings, each with the reason to skip it, or "" if it can run."""
     single = [(change,) for setting in spec.settings for change in _alternative_assignments(spec, setting.name)]
     both = (
         product(_alternative_assignments(spec, spec.matrix.rows), _alternative_assignments(spec, spec.matrix.columns))
@@ -94,7 +89,7 @@ def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
     return {settings: _conflict_error(spec, settings) for settings in (*single, *both)}
 
 
-def name_of_run(settings: Settings) -> str:
+def name_of_run(settings: Overrides) -> str:
     """Return the name of the run with these settings."""
     return " ".join(settings) or "broken"
 
@@ -105,7 +100,7 @@ def _alternative_assignments(spec: IncidentSpec, setting_name: str) -> list[str]
     return [f"{setting_name}={value}" for value in setting.values if value != setting.broken]
 
 
-def _conflict_error(spec: IncidentSpec, settings: Settings) -> str:
+def _conflict_error(spec: IncidentSpec, settings: Overrides) -> str:
     try:
         resolve_settings(spec, "broken", settings)
     except UsageError as error:
@@ -121,7 +116,7 @@ def build_row(run_name: str, outcome: Outcome) -> Row:
     return Row(run_name, dict(by_count), outcome)
 
 
-def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
+def build_table(spec: IncidentSpec, results: Sequence[Row]) -> Table | None:
     """Build the cross table, or return None if the spec has no `[matrix]`."""
     if spec.matrix is None:
         return None
@@ -130,14 +125,14 @@ def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
         spec.matrix.columns,
         " ".join(spec.matrix.caption.split()),
         spec.matrix.footnote,
-        tuple(_build_cells(spec, rows)),
+        tuple(_build_cells(spec, results)),
     )
 
 
-def _build_cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
+def _build_cells(spec: IncidentSpec, results: Sequence[Row]) -> Iterator[Cell]:
     assert spec.matrix is not None
     crossed = spec.matrix
-    outcomes = {row.changed: row.outcome for row in rows}
+    outcomes = {result.changed: result.outcome for result in results}
     values = {setting.name: setting.values for setting in spec.settings}
     broken = spec.variant_settings("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
@@ -155,21 +150,21 @@ def _build_cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
 # ---- text output
 
 
-def format_matrix(rows: Sequence[Row], skipped: Mapping[str, str], table: Table | None) -> str:
+def format_matrix(results: Sequence[Row], skipped: Mapping[str, str], table: Table | None) -> str:
     """Format the results. `skipped` maps the name of each skipped run to the reason.
 
     Runs that change two settings appear only in the table, unless they were inconclusive.
     """
     table_only = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
-    listed = [row for row in rows if row.changed not in table_only or row.outcome.verdict in _INCONCLUSIVE_VERDICTS]
-    width = max(map(len, (*(variant_name(row.changed) for row in listed), *skipped)))
+    listed = [run for run in results if run.changed not in table_only or run.outcome.verdict in _INCONCLUSIVE_VERDICTS]
+    width = max(map(len, (*(variant_name(run.changed) for run in listed), *skipped)))
     lines = ["Broken variant with one setting changed at a time:"]
     lines.append(f"{'run':<{width}} verdict violations")
-    for row in listed:
-        name = variant_name(row.changed)
-        outcome = row.outcome
+    for run in listed:
+        name = variant_name(run.changed)
+        outcome = run.outcome
         lines += _wrap_hanging(
-            f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _explain_failure(row)
+            f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _explain_failure(outcome)
         )
     for settings, reason in skipped.items():
         lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {reason}")
@@ -182,15 +177,13 @@ def _wrap_hanging(prefix: str, text: str) -> list[str]:
     return [line.replace(_NBSP, " ") for line in lines] or [prefix.rstrip()]
 
 
-def _explain_failure(row: Row) -> str:
+def _explain_failure(outcome: Outcome) -> str:
     """Explain why a run did not pass: its error, its unmet conditions or the rules that it violated."""
-    if row.outcome.verdict == "ERROR":
-        return row.outcome.error
-    if row.outcome.verdict == "VACUOUS":
-        return f"conditions not met: {', '.join(name for name, met in row.outcome.conditions().items() if not met)}"
-    return ", ".join(
-        f"{count}{_NBSP}×{_NBSP}{rule.replace(' ', _NBSP)}" for rule, count in violations_by_rule(row.outcome)
-    )
+    if outcome.verdict == "ERROR":
+        return outcome.error
+    if outcome.verdict == "VACUOUS":
+        return f"conditions not met: {', '.join(name for name, met in outcome.conditions().items() if not met)}"
+    return ", ".join(f"{count}{_NBSP}×{_NBSP}{rule.replace(' ', _NBSP)}" for rule, count in violations_by_rule(outcome))
 
 
 def _format_table(table: Table) -> list[str]:

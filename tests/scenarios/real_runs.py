@@ -20,7 +20,7 @@ import msgspec
 from scenarios.catalog import load_incident
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records.outcome import Outcome
-from scenarios.verdict.report import check_case, compare_pair
+from scenarios.verdict.expectations import check_case, compare_pair
 from tests.scenarios.faultline_runs import faultline
 
 SEED = 5

@@ -23,8 +23,8 @@ from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
 from scenarios.spec.incident import IncidentSpec
+from scenarios.verdict.expectations import check_case, compare_pair
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
-from scenarios.verdict.report import check_case, compare_pair
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates

@@ -2,13 +2,12 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-An edit is represented by an `Operation`, and travels to the server (`docserver.py`) in a *submission*. The session
-resends a submission until the server has appended it to its log, and the server ignores duplicates. The session polls
-that log, and counts its own edit as acknowledged only once it appears there. `client.OtClient` applies local and remote
-edits to the editor's text.
+An edit is an `Operation`, made by one or more keystrokes. The session resends each request to the server
+(`docserver.py`) until it is answered, and the server ignores duplicates. The session polls the server's log, and counts
+its own edit as acknowledged only once it appears there. `client.OtClient` applies all edits to the editor's text.
 
-While the text shows unacknowledged edits, the positions of a remote edit must be shifted to account for them. With the
-setting `client_buffer=off` they are not, and the text diverges from the server's. If the setting is then turned on, the
+A remote edit must be *transformed*: its positions are shifted to account for the unacknowledged local edits. The
+setting `client_buffer=off` disables this, so the text diverges from the server's. If the setting is then turned on, the
 session reloads the document, and the user retypes the edits that were never sent.
 """
 
@@ -57,6 +56,7 @@ class ServerSession:
 
     @property
     def is_editing_blocked(self) -> bool:
+        """Whether typing must wait: while the document loads, or for an acknowledgement if `wait_ack` is on."""
         return self._is_loading or (not self._policy.has_local_echo and self._client.has_unacked_edits)
 
     @property
@@ -81,7 +81,7 @@ class ServerSession:
     async def _reload_document(self) -> None:
         """Reload the document from the server after diverging.
 
-        Call this only while no submission is in flight. Otherwise the submission's edits would be applied twice.
+        Call this only while no edit is in flight. Otherwise that edit would be applied twice.
         """
         is_leaving = self._client.has_unsent_finish
         self._has_diverged = False
@@ -101,6 +101,7 @@ class ServerSession:
         self._send_wakeup.set()
 
     def finish_typing(self) -> None:
+        """Announce to the other editors that this one will make no more edits."""
         self._client.finish_typing()
         self._send_wakeup.set()
 

@@ -8,6 +8,9 @@ other shop. There are two kinds (see `counters.py`):
 - A PN-counter (broken variant) only counts additions and sales. With one unit left, both shops can sell that unit.
 - A bounded counter (fixed variant) divides the stock into rights. A right lets one shop sell one unit.
 
+Process args:
+    exchange_ms: The interval between syncs.
+
 Settings:
     saves: When the counter is persisted: with every sale ("each_sale"), or only with a sync ("each_exchange").
 
@@ -17,7 +20,7 @@ Settings for a PN-counter:
 
 Settings for a bounded counter:
     rights_transfer: "on" lets a shop that has run out of rights request more from its peer.
-    reclaim: With "when_silent", a shop takes over its peer's rights if that request gets no response.
+    reclaim: With "when_silent", a shop takes over its peer's rights if a request for rights gets no response.
 """
 
 from __future__ import annotations
@@ -57,7 +60,7 @@ class Replica(Generic[CounterT]):
         return {"merge": self.merge_peer_state}
 
     async def sync_forever(self) -> None:
-        """Sync with the peer every `exchange_ms`. A failed attempt is only traced."""
+        """Sync with the peer periodically. A failed attempt is only traced."""
         while True:
             try:
                 await self._sync_once()

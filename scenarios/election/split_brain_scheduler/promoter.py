@@ -17,7 +17,7 @@ Process args:
     speaks: Whether this is the monitor that demotes the old primary.
 
 Settings:
-    detector: The failure detector: "fixed" (a fixed timeout) or "phi" (phi accrual).
+    detector: The failure detector: a constant timeout ("fixed") or phi accrual ("phi").
 """
 
 from __future__ import annotations
@@ -37,14 +37,15 @@ from cluster.workload.run_clock import now_us
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient, serve
 
-PRIMARY = "redis"  # the name of the Redis backend, and of its primary in the failure detectors
+BACKEND = "redis"
+PRIMARY_ID = "redis"  # the peer that the failure detectors watch
 ALGORITHM_BY_DETECTOR_SETTING = {"fixed": "timeout", "phi": "akka"}  # "akka" is Akka's phi accrual detector
 
 
 async def main(process: Process) -> None:
-    promoter = FailoverMonitor(process)
-    await serve(process.socket_path(process.name), {"opinion": promoter.report_suspicion}, process.tasks)
-    process.tasks.create_task(promoter.monitor_primary())
+    monitor = FailoverMonitor(process)
+    await serve(process.socket_path(process.name), {"opinion": monitor.report_suspicion}, process.tasks)
+    process.tasks.create_task(monitor.monitor_primary())
     await process.serve_forever()
 
 
@@ -54,7 +55,7 @@ class FailoverMonitor:
     def __init__(self, process: Process) -> None:
         self._process = process
         args = process.args
-        urls = process.backends[PRIMARY]
+        urls = process.backends[BACKEND]
         self._old_primary = RedisClient(urls[0])
         self._replica = RedisClient(urls[1])
         self._replica_address = urlsplit(urls[1])
@@ -73,16 +74,16 @@ class FailoverMonitor:
     async def monitor_primary(self) -> None:
         """Probe the primary forever. Promote the replica once a majority of monitors suspect the primary.
 
-        When the old primary responds again, the monitor with the `speaks` arg demotes it.
+        When the old primary responds again, one designated monitor demotes it.
         """
         while True:
             is_primary = await self._probe_old_primary()
             if is_primary is not None:
                 for detector in self._detectors.values():
-                    detector.record_heartbeat(PRIMARY, now_us())
+                    detector.record_heartbeat(PRIMARY_ID, now_us())
             if not self._promoted and self._suspects_primary() and await self._majority_agrees():
                 await self._promote_replica()
-            elif self._promoted and is_primary and self._process.args["speaks"]:
+            elif self._promoted and is_primary and self._demotes_old_primary():
                 await self._old_primary.replicate_from(
                     str(self._replica_address.hostname), int(self._replica_address.port or 0)
                 )
@@ -106,10 +107,13 @@ class FailoverMonitor:
         self._promoted = True
         self._process.trace("monitor.promoted")
 
+    def _demotes_old_primary(self) -> bool:
+        return bool(self._process.args["speaks"])
+
     def _suspects_primary(self) -> bool:
         detector = self._detectors[self._process.setting("detector")]
         detector.check(now_us())
-        return not detector.alive(PRIMARY)
+        return not detector.alive(PRIMARY_ID)
 
     async def _majority_agrees(self) -> bool:
         votes = await asyncio.gather(*map(self._request_vote, self._other_monitors))
@@ -126,4 +130,4 @@ class FailoverMonitor:
 def _build_detector(algorithm: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
     """Build a failure detector for the primary. `algorithm` is a value of `ALGORITHM_BY_DETECTOR_SETTING`."""
     policy = DetectPolicy(decider=algorithm, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
-    return FailureDetector(policy, [PRIMARY])
+    return FailureDetector(policy, [PRIMARY_ID])

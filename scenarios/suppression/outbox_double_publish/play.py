@@ -4,8 +4,10 @@ In this incident, an outbox relay crashes and publishes order events twice.
 
 Workload: 50 orders.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary deduplication, QoS,
-the bus and the relay's step order.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary:
+- how the consumer detects duplicates;
+- the message bus (MQTT or Redis Streams), and MQTT's delivery guarantee (its QoS level);
+- whether the relay marks an event as published before or after it sends the event.
 """
 
 from __future__ import annotations

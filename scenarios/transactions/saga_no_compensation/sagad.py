@@ -1,19 +1,15 @@
-"""The saga orchestrator, which books the flight and then the room, and has the flight refunded if the hotel is full.
+"""The coordinator process (`coord`) of the saga-no-compensation incident, in which a flight is never refunded.
 
-Runs as the process `coord` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
-flight is never refunded.
+A saga books a flight and then a room. If the hotel is full, a *compensation* must undo the flight (see `saga.py`).
+- In the fixed variant, this process orchestrates each saga: it calls the services and logs the progress. After a
+  restart, it resumes every unfinished saga in the log.
+- In the broken variant, the services react to each other's events, and this process only observes room rejections.
 
-A saga is one booking's sequence of steps, and a compensation is the action that undoes a step (see `saga.py`). Only the
-flight has a compensation, which the process `comp` performs if the `compensation` setting is on.
-
-Fixed variant (orchestration): this process calls each service and logs the saga's progress. Broken variant
-(choreography): the services react to each other's events, and this process only observes room rejections.
-
-Invariants of the orchestrator:
-- With `ack=after`, a booking request is acknowledged only once its saga is in the log, so a crash cannot lose it.
-- After a restart, every unfinished saga in the log is resumed.
-- With `retry_until_confirmed=on`, a compensation is retried until `comp` responds. Otherwise it is tried once, and a
-  failure ends the saga in the phase "stuck".
+Settings:
+    ack: "after" acknowledges a booking request only after its saga is in the log, so that a crash cannot lose it.
+    compensation: "on" asks the refund service (the process `comp`) to undo the flight.
+    retry_until_confirmed: "on" retries a compensation until the refund service responds. Otherwise it is tried once,
+        and a failure ends the saga in the phase "stuck".
 
 Process args: `patience_ms` (the timeout per compensation attempt), `retry_ms` (the delay between attempts).
 """
@@ -58,7 +54,10 @@ async def main(process: Process) -> None:
 
 
 async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
-    """Reach the failpoint at which the incident crashes this process: after a room rejection, before the refund."""
+    """Reach the failpoint between a room rejection and the refund.
+
+    Both variants reach it, so that the same fault can crash this process in each.
+    """
     await process.failpoint("saga.after_fail_before_compensate", booking=booking)
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from scenarios.catalog import load_incident
 from scenarios.election.stale_lock_holder import oracle
-from scenarios.records.reader import Line
+from scenarios.records.lines import Line
 from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, state_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT, faultline

@@ -9,7 +9,8 @@ import pytest
 from cluster.commands.model import Skew
 from cluster.core.errors import UsageError
 from scenarios.faults.clocks import ClockFaults
-from scenarios.faults.log import FaultLog, FaultStep
+from scenarios.faults.log import FaultLog
+from scenarios.faults.steps import FaultStep
 from scenarios.record_writer import LineFile
 from scenarios.spec.faults import Fault
 

@@ -11,8 +11,9 @@ from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep
+from scenarios.faults.log import FaultLog
 from scenarios.faults.manual_links import ManualLinkFaults
+from scenarios.faults.steps import MANUAL_INDEX, FaultStep
 from scenarios.record_writer import LineFile
 from scenarios.records import Records
 from scenarios.spec.faults import Fault

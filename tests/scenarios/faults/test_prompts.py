@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 from pathlib import Path
 
-from scenarios.faults.log import FaultStep
+from scenarios.faults.steps import FaultStep
 from scenarios.faults.timeline import Timeline
 from scenarios.process_messages import Arm
 from scenarios.spec.faults import Fault

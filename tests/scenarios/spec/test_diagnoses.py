@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.verdict.report import spec_to_json
+from scenarios.verdict.incident_description import spec_to_json
 from tests.scenarios.rewording import card_from, spec_of
 
 RIGHT = {"id": "pause", "text": "Process pause", "right": True}

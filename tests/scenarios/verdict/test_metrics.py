@@ -9,7 +9,8 @@ import pytest
 
 from scenarios.records import Records
 from scenarios.spec.alerts import Alert, alert_errors
-from scenarios.verdict.metrics import EVALUATION_INTERVAL_NS, NS_PER_S, AlertEvaluator, SourceRecord, find_fired_alerts
+from scenarios.verdict.metrics import EVALUATION_INTERVAL_NS, AlertEvaluator, find_fired_alerts
+from scenarios.verdict.term_evaluators import NS_PER_S, SourceRecord
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import run_dir
 

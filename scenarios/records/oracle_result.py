@@ -1,0 +1,29 @@
+"""`OracleResult`, which an incident's oracle returns after checking a run's records."""
+
+from __future__ import annotations
+
+import msgspec
+
+from scenarios.records.outcome import Evidence
+
+
+class OracleResult(msgspec.Struct, frozen=True):
+    """The findings from which a run's verdict is computed.
+
+    `coverage`, `fixed` and `finished` each map the label of a condition to whether the run met it. An unmet condition
+    makes a run without violations inconclusive (VACUOUS) instead of a pass.
+
+    Attributes:
+        violations: The definite violations. Unfinished work is not a violation; report it in `finished`.
+        coverage: Conditions that show that the run exercised the failure. If one is unmet, even a run with violations
+            is inconclusive.
+        metrics: Numbers for the run's report.
+        fixed: Conditions that show that the fix took effect, such as "a stale write was rejected".
+        finished: Conditions that show that all work completed.
+    """
+
+    violations: tuple[Evidence, ...]
+    coverage: dict[str, bool]
+    metrics: dict[str, int | float] = {}
+    fixed: dict[str, bool] = msgspec.field(default_factory=dict, name="cured")
+    finished: dict[str, bool] = {}
