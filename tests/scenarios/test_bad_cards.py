@@ -19,7 +19,7 @@ from tui.cli import run
 from tui.cli.exits import GOOD, USAGE
 
 SPOILT = "election/stale_lock_holder/incident.toml"
-HERE = Path(catalog.__file__).parent
+HERE = Path(catalog.__file__).parents[1]
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         copy = tmp_path / "scenarios" / file.relative_to(HERE)
         copy.parent.mkdir(parents=True)
         shutil.copyfile(file, copy)
-    monkeypatch.setattr(catalog, "_SCENARIOS_DIR", tmp_path / "scenarios")
+    monkeypatch.setattr("scenarios.catalog.files._SCENARIOS_DIR", tmp_path / "scenarios")
     return tmp_path / "scenarios"
 
 

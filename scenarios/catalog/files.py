@@ -1,0 +1,83 @@
+"""Locates the files of the built-in incidents, and reads spec files.
+
+A built-in incident lives in `scenarios/FAMILY/NAME/`, where NAME is derived from its slug.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+from pathlib import Path
+
+from cluster.core.errors import UsageError
+from cluster.text.input_files import read_input
+from cluster.text.input_limits import SPEC_BYTES_MAX
+from cluster.text.plaintext import TextDecodeError, decode_text
+from scenarios.original_reports import load_report_rows
+from scenarios.packs.discovery import SPEC_FILE
+from scenarios.packs.locations import display_path
+from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.parser import parse_spec
+
+_SCENARIOS_DIR = Path(__file__).parents[1]
+_SPEC_CACHE_SIZE = 256
+
+
+def builtin_spec_files() -> Iterator[Path]:
+    return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
+
+
+def builtin_slug(directory: Path) -> str | None:
+    """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
+    if directory.parent.parent != _SCENARIOS_DIR.resolve():
+        return None
+    return next((row.slug for row in load_report_rows() if directory_name(row.slug) == directory.name), None)
+
+
+def directory_name(slug: str) -> str:
+    """Convert a slug to its directory name, which must be an identifier: `2pc-in-doubt` to `_2pc_in_doubt`."""
+    name = slug.replace("-", "_")
+    return f"_{name}" if name[:1].isdigit() else name
+
+
+def module_path(module: str) -> Path:
+    """Return the path of a module or package under `scenarios`, without a suffix."""
+    return _SCENARIOS_DIR.joinpath(*module.split(".")[1:])
+
+
+def display_file(file: Path) -> str:
+    """Format a path for an error message. A built-in file is shown relative to the installation."""
+    return (
+        file.relative_to(_SCENARIOS_DIR.parent).as_posix()
+        if file.is_relative_to(_SCENARIOS_DIR)
+        else display_path(file)
+    )
+
+
+def read_builtin_spec(file: Path) -> IncidentSpec:
+    spec = parse_cached(read_spec_text(file), display_file(file))
+    if directory_name(spec.slug) != file.parent.name:
+        raise UsageError(
+            f"{display_file(file)}: scenario.slug: {spec.slug!r} does not match the directory name {file.parent.name}"
+        )
+    return spec
+
+
+def read_spec_text(file: Path) -> str:
+    """Read and decode a spec file. Raise `UsageError` if it is unreadable, too large or not text."""
+    try:
+        return decode_text(read_input(str(file), SPEC_BYTES_MAX))
+    except TextDecodeError as error:
+        raise UsageError(f"{display_file(file)}:{error.line}: {error.reason}") from None
+    except OSError as error:
+        raise UsageError(f"{display_file(file)}: {error.strerror}") from None
+
+
+@lru_cache(_SPEC_CACHE_SIZE)
+def parse_cached(text: str, file: str) -> IncidentSpec:
+    return parse_spec(text, file)
+
+
+def summarize_errors(error: UsageError) -> str:
+    first, *more = str(error).splitlines()
+    return first + (f" (and {len(more)} more)" if more else "")

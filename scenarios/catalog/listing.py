@@ -1,0 +1,30 @@
+"""`CatalogEntry`, which describes a built-in incident or a pack without running its code."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+
+from scenarios.original_reports import IncidentSummary
+from scenarios.spec.incident import IncidentSpec
+
+
+class CatalogEntry(msgspec.Struct, frozen=True):
+    """One row of the incident list.
+
+    Attributes:
+        row: The incident's number, slug, family and original report.
+        spec: The incident spec; None if the incident is unimplemented or its spec is invalid.
+        error: The validation error of an invalid spec.
+        pack: The directory of an incident that is not built in.
+    """
+
+    row: IncidentSummary
+    spec: IncidentSpec | None
+    error: str = ""
+    pack: Path | None = None
+
+    @property
+    def title(self) -> str:
+        return self.spec.scenario.title if self.spec is not None else self.row.report.issue
