@@ -30,7 +30,8 @@ TuningChange = tuple[str, str]
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that `Tuning.is_plausible` accepts. It is the limit for any duration in a `Policy`.
+# The longest duration that `Tuning.is_plausible` accepts. It exceeds the limits of `tune`, because the `set`
+# command can assign this much to a policy attribute.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 

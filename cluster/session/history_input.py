@@ -1,4 +1,4 @@
-"""Opens a client history for checking. The source is a text file, standard input, a string or a lab's recording."""
+"""Opens a client history for checking. The source is a text file, standard input or a lab's recording."""
 
 from __future__ import annotations
 

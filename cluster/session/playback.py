@@ -175,7 +175,7 @@ class Playback:
 
     @property
     def current_event_text(self) -> str:
-        """A description of the newest event in the view, such as `event 312 of 2044: vote given, n3`."""
+        """A description of the newest event in the view, such as `event 312 of 2044: vote reported, n3`."""
         event = self.recording.event(self._event_count - 1)
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__).lower()
         node = getattr(event, "node", "")

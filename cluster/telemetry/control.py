@@ -89,7 +89,7 @@ class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"
 
 
 class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
-    """Resumes the nodes stopped at a breakpoint. Each handles its pending message, unless it is to drop it.
+    """Resumes the nodes stopped at a breakpoint. The listed nodes drop the message that they were about to handle.
 
     Attached clients also send this message to the supervisor.
     """

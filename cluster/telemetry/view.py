@@ -73,7 +73,7 @@ class NodeView(msgspec.Struct, frozen=True):
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
-    # Its length, as the node measured it from a jump in its clock.
+    # The node measures the length of a pause from the jump in its clock.
     frozen_us: Micros = msgspec.field(default=0, name="frozen_us")
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
