@@ -65,7 +65,7 @@ def export_lab_metrics(current_view: Callable[[], ClusterView]) -> None:
     if (server := find_metrics_server()) is not None:
         from tui.metrics.lab import sample_lab
 
-        server.collector.follow(lambda: sample_lab(current_view()))
+        server.collector.set_source(lambda: sample_lab(current_view()))
 
 
 def export_drill_metrics(spec: IncidentSpec, session: DrillSession) -> AbstractAsyncContextManager[None]:
@@ -74,4 +74,4 @@ def export_drill_metrics(spec: IncidentSpec, session: DrillSession) -> AbstractA
         return nullcontext()
     from tui.metrics.drill import export_drill
 
-    return export_drill(server.collector.follow, spec.drill, session)
+    return export_drill(server.collector.set_source, spec.drill, session)

@@ -25,7 +25,7 @@ from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.session import DrillSession
 from scenarios.drill.trends import BatchState, ObservedBatch, latest_measured_index
 from scenarios.spec.drill import DrillSpec
-from tui.metrics.series import Metric, Sample
+from tui.metrics.series import Metric, Sample, SampleSource
 
 REFRESH_INTERVAL_S: Final = 1.0
 _PROCESS = ("process",)
@@ -59,42 +59,42 @@ _SIGNALS = {TRAFFIC: (REQUEST_RATE, 1), ERRORS: (ERROR_RATIO, 100), LATENCY: (LA
 _NODE_MEASUREMENTS = {DISK_LATENCY: (NODE_DISK, 1_000), PEER_RTT: (NODE_RTT, 1_000), REPLICATION_LAG: (NODE_LAG, 1)}
 
 
-def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None) -> Iterator[Sample]:
+def sample_drill(session: DrillSession, drill_spec: DrillSpec, session_id: Hashable = None) -> Iterator[Sample]:
     """Yield the current value of each metric of a drill session.
 
     Args:
-        drill: Supplies the unit of customer impact.
-        epoch: A value that is unique to the session. A new value signals that the counters have restarted from zero.
+        drill_spec: Supplies the unit of customer impact.
+        session_id: Any value that is unique to the session. Counters restart from zero when it changes.
     """
     batches = observed_batches(session)
     states = Counter(batch.state for batch in batches)
     yield RUNNING.sample(states[BatchState.RUNNING])
     yield PAUSED.sample(session.is_held)
     for state in (BatchState.CLEAN, BatchState.IMPACTED, BatchState.UNSCORED):
-        yield BATCHES.sample(states[state], state.value, epoch=epoch)
+        yield BATCHES.sample(states[state], state.value, epoch=session_id)
     # The customer impact of completed batches is the only metric built from ground truth, and the console shows it too.
     # All others come from the trainee's observations, never from the drill's plan or the incident's description.
-    meter = ImpactMeter.for_drill(session.log(), drill)
+    meter = ImpactMeter.for_drill(session.log(), drill_spec)
     yield IMPACT.sample(
-        meter.count(batch for batch in session.batches if not (batch.invalid or batch.clean)), epoch=epoch
+        meter.count(batch for batch in session.batches if not (batch.invalid or batch.clean)), epoch=session_id
     )
-    yield from _sample_response(session, epoch)
-    yield from _sample_events(batches, epoch)
+    yield from _sample_alerts_and_actions(session, session_id)
+    yield from _sample_events(batches, session_id)
     yield from _sample_latest_batch(batches)
 
 
-def _sample_response(session: DrillSession, epoch: Hashable) -> Iterator[Sample]:
+def _sample_alerts_and_actions(session: DrillSession, session_id: Hashable) -> Iterator[Sample]:
     for alert in list_alerts(session.alerts, session.alert_states, session.batches):
         yield ALERT_FIRING.sample(alert.is_firing, alert.name)
     yield ACKNOWLEDGED.sample(any(record.action.verb == Verb.ACKNOWLEDGE for record in session.actions))
     if session.severity is not None:
         yield SEVERITY.sample(session.severity)
     authors = Counter(change.author for change in session.changes)
-    yield CHANGES.sample(authors["trainee"], "responder", epoch=epoch)
-    yield CHANGES.sample(authors["release"], "release", epoch=epoch)
+    yield CHANGES.sample(authors["trainee"], "responder", epoch=session_id)
+    yield CHANGES.sample(authors["release"], "release", epoch=session_id)
 
 
-def _sample_events(batches: Sequence[ObservedBatch], epoch: Hashable) -> Iterator[Sample]:
+def _sample_events(batches: Sequence[ObservedBatch], session_id: Hashable) -> Iterator[Sample]:
     """Yield how often each process has logged each event, summed over all batches."""
     totals = Counter[str]()
     for batch in batches:
@@ -103,7 +103,7 @@ def _sample_events(batches: Sequence[ObservedBatch], epoch: Hashable) -> Iterato
         process, _, event = name.partition(" ")
         # In a lab drill, `counts` also holds measurements such as disk latency, which are not events.
         if event not in _NODE_MEASUREMENTS and event != CLIENT_LATENCY:
-            yield EVENTS.sample(count, process, event, epoch=epoch)
+            yield EVENTS.sample(count, process, event, epoch=session_id)
 
 
 def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
@@ -133,20 +133,20 @@ def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
 
 @asynccontextmanager
 async def export_drill(
-    follow: Callable[[Callable[[], Sequence[Sample]]], None], drill: DrillSpec, session: DrillSession
+    set_source: Callable[[SampleSource], None], drill_spec: DrillSpec, session: DrillSession
 ) -> AsyncIterator[None]:
     """Sample a drill session periodically for the duration of the block.
 
-    `follow` is called once, with a thread-safe function that returns the latest samples.
+    `set_source` is the metrics collector's method of that name. It receives a source that returns the latest samples.
     """
-    epoch = object()
+    session_id = object()
     samples: tuple[Sample, ...] = ()
     timer: asyncio.TimerHandle | None = None
 
     # The session is mutable, so it is read only here, on its own event loop. Other threads read `samples`.
     def refresh() -> None:
         nonlocal samples
-        samples = tuple(sample_drill(session, drill, epoch))
+        samples = tuple(sample_drill(session, drill_spec, session_id))
 
     def refresh_periodically() -> None:
         nonlocal timer
@@ -154,7 +154,7 @@ async def export_drill(
         refresh()
 
     refresh_periodically()
-    follow(lambda: samples)
+    set_source(lambda: samples)
     try:
         yield
     finally:

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from typing import Final, NamedTuple
 
 from cluster.text.escaping import escape_line
@@ -46,6 +46,9 @@ class Sample(NamedTuple):
     labels: Labels
     value: float
     epoch: Hashable
+
+
+SampleSource = Callable[[], Iterable[Sample]]  # returns the latest samples, and may be called from any thread
 
 
 class _Count(NamedTuple):

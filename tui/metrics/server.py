@@ -1,7 +1,7 @@
 """Serves Prometheus metrics at `http://127.0.0.1:PORT/metrics`, from background threads.
 
 The values come from a *source*, a function that returns the current sample of each metric. To use the server, enter
-`serve_metrics` and pass a source to `server.collector.follow`.
+`serve_metrics` and pass a source to `server.collector.set_source`.
 
 prometheus-client encodes the metrics. Its own HTTP server is not used, because that server limits neither the number of
 connections nor their duration.
@@ -21,7 +21,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
@@ -33,7 +33,7 @@ from prometheus_client.metrics_core import Metric as MetricFamily
 from prometheus_client.registry import Collector
 
 from cluster.core.errors import EnvironmentFailed
-from tui.metrics.series import Sample, SeriesStore
+from tui.metrics.series import SampleSource, SeriesStore
 
 ADDRESS: Final = "127.0.0.1"
 CONNECTIONS_MAX: Final = 8
@@ -46,18 +46,17 @@ _CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 _LOOPBACK_HOSTS: Final = (ADDRESS, "localhost", "[::1]")
 
 # A source is called from the server's threads, so it may read only immutable data.
-Source = Callable[[], Iterable[Sample]]
 
 
 class SourceCollector(Collector):
     """A prometheus-client collector that reads its values from the current source."""
 
     def __init__(self) -> None:
-        self._sources = deque[Source](maxlen=_SOURCES_MAX)  # the last one is current
+        self._sources = deque[SampleSource](maxlen=_SOURCES_MAX)  # the last one is current
         self._store = SeriesStore()
         self._lock = threading.Lock()
 
-    def follow(self, source: Source) -> None:
+    def set_source(self, source: SampleSource) -> None:
         """Replace the source, without blocking. The previous source is sampled once more, for its final counts."""
         self._sources.append(source)
 

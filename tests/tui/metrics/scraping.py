@@ -29,7 +29,7 @@ def request(port: int, path: str = "/metrics", **headers: str) -> tuple[int, str
 def render(samples: Iterable[Sample]) -> str:
     found = tuple(samples)
     collector = SourceCollector()
-    collector.follow(lambda: found)
+    collector.set_source(lambda: found)
     return generate_latest(collector).decode()
 
 

@@ -184,7 +184,7 @@ async def test_counters_continue_when_the_drill_is_repeated() -> None:
     collector = SourceCollector()
     for _ in range(2):
         session = FakeSession(SPEC, PLAN)
-        async with metrics.export_drill(collector.follow, SPEC.drill, session):
+        async with metrics.export_drill(collector.set_source, SPEC.drill, session):
             add_batch(session, 3)
     assert parse(generate_latest(collector).decode())[metrics.EVENTS.name, "charged", "payd"] == 20
 
@@ -202,7 +202,7 @@ async def test_real_drill_exports_only_what_the_trainee_can_see(slug: str, tmp_p
     prompt = TextPrompt(session, spec, plan)
     collector = SourceCollector()
     scrapes = [""]
-    async with metrics.export_drill(collector.follow, spec.drill, session):
+    async with metrics.export_drill(collector.set_source, spec.drill, session):
         drill = asyncio.create_task(session.run())
         while not (await asyncio.wait([drill], timeout=1))[0]:
             scrapes.append(generate_latest(collector).decode())

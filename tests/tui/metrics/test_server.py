@@ -22,7 +22,7 @@ TERM = Metric("test_term", "The current term.", ("node",))
 @pytest.fixture
 def server() -> Iterator[MetricsServer]:
     with serve_metrics(0, connection_s_max=600) as server:
-        server.collector.follow(lambda: [TERM.sample(3, "n1")])
+        server.collector.set_source(lambda: [TERM.sample(3, "n1")])
         yield server
 
 
@@ -73,8 +73,8 @@ def test_promtool_check_catches_a_unit_that_is_not_a_base_unit() -> None:
 
 
 def test_replaced_source_contributes_its_final_counts(server: MetricsServer) -> None:
-    server.collector.follow(lambda: [SENT.sample(7, "n1", epoch="first lab")])
-    server.collector.follow(lambda: [SENT.sample(1, "n1", epoch="second lab")])
+    server.collector.set_source(lambda: [SENT.sample(7, "n1", epoch="first lab")])
+    server.collector.set_source(lambda: [SENT.sample(1, "n1", epoch="second lab")])
     assert parse(request(server.port)[1]) == {(SENT.name, "n1"): 8}
 
 
@@ -118,9 +118,9 @@ def test_following_a_new_source_does_not_wait_for_a_scrape(server: MetricsServer
         released.append(may_finish.wait(60))
         return []
 
-    server.collector.follow(slow_source)
+    server.collector.set_source(slow_source)
     assert is_sampling.wait(60)
-    server.collector.follow(list)
+    server.collector.set_source(list)
     may_finish.set()
     request(server.port)
     assert all(released)

@@ -28,7 +28,7 @@ _BORDER_LINES = 2
 
 
 class LinksDialog(Overlay, PrivateScreen):
-    """Shows the link and its viewer count. To revoke or renew a valid link, the user must press the key twice."""
+    """Shows the link and its viewer count. Press x to revoke the link or r to replace it, and again to confirm."""
 
     TITLE_TEXT = "Browser links"
 
@@ -38,12 +38,13 @@ class LinksDialog(Overlay, PrivateScreen):
         self._unconfirmed_key = ""
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """Return the rows of the link, followed by a hint."""
+        """Render the dialog's body: the link, followed by a hint."""
         rows = [*_link_rows(self._link, width), (), *self._hint_rows(width)]
         self.query_one(RowPane).styles.height = len(rows) + _BORDER_LINES
         return rows
 
     def foot(self, below: int) -> Row:
+        """Render the key hints in the bottom border. The body never scrolls, so there is no count of hidden rows."""
         keys = [("y", "copy"), ("r", "new link"), ("x", "revoke"), ("esc", "close")]
         spans = [span for key, label in keys for span in (("  ", ""), (f"{key} ", "key"), (label, "dim"))]
         return tuple(spans[1:])
@@ -59,7 +60,7 @@ class LinksDialog(Overlay, PrivateScreen):
         return wrap_to_rows(warning, width, "warn")
 
     def on_key(self, event: events.Key) -> None:
-        is_repeated = event.key == self._unconfirmed_key
+        is_confirmed = event.key == self._unconfirmed_key
         self._unconfirmed_key = ""
         self.post_message(self.Turned())
         event.stop()
@@ -69,13 +70,14 @@ class LinksDialog(Overlay, PrivateScreen):
         elif event.key == "ctrl+c":  # the app's own binding does not apply on a modal screen
             cast("FaultlineApp", self.app).request_quit()
         else:
-            self._handle_link_key(event.key, is_repeated=is_repeated)
+            self._handle_link_key(event.key, is_confirmed=is_confirmed)
 
-    def _handle_link_key(self, key: str, *, is_repeated: bool) -> None:
+    def _handle_link_key(self, key: str, *, is_confirmed: bool) -> None:
+        """Copy, replace or revoke the link. `is_confirmed` is true if `key` answers the request to press it again."""
         link = self._link
         if key in ("y", "Y"):
             self._copy_link(link.url)
-        elif key in ("r", "x") and link.token and not is_repeated:
+        elif key in ("r", "x") and link.token and not is_confirmed:
             self._unconfirmed_key = key
         elif key == "r":
             link.renew()

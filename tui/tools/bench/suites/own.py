@@ -1,8 +1,9 @@
-"""The router of `faultline own`: throughput, client latency, behavior in a flood, startup time and proxy overhead.
+"""Throughput, latency and startup time of the message router in `faultline own`, and server proxy overhead.
 
-Three small Python nodes pass messages around a ring, serve echo requests, or flood a slow reader. The latencies are
-those of a client of a node that takes no part in the flood. If etcd is installed, it is then measured with and
-without faultline's proxies between its members.
+Small Python nodes run three workloads: they pass messages around a ring, answer a client's echo requests, or flood a
+slow reader. During the flood, client latency is measured at an uninvolved node.
+
+If etcd is installed, the benchmark also compares it with and without faultline's proxies between its members.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import os
 import shutil
 import sys
 from pathlib import Path
+from typing import Literal
 
 import click
 import msgspec
@@ -36,7 +38,7 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 
-class _Run(msgspec.Struct):
+class _LabRun(msgspec.Struct):
     view: ClusterView
     samples: list[TrafficCounted]
 
@@ -48,9 +50,10 @@ class _Run(msgspec.Struct):
         return result.metrics["latency_p50_ms"]
 
 
-async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
+async def _run_lab(workload: Literal["ring", "idle", "flood"], nodes: int, rate: float, for_us: Micros) -> _LabRun:
+    """Run a lab to its end. In the "idle" workload, the nodes only answer the client's `rate` requests per second."""
     names = tuple(f"n{number}" for number in range(nodes))
-    command = tuple(map(os.fsencode, (sys.executable, "-I", str(_NODE), mode)))
+    command = tuple(map(os.fsencode, (sys.executable, "-I", str(_NODE), workload)))
     session = await LiveSession.open(
         LabSpec(
             nodes=nodes,
@@ -62,7 +65,7 @@ async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
             own=OwnSpec(command=command, workload="echo", for_us=for_us),
         )
     )
-    run = _Run(session.initial, [])
+    run = _LabRun(session.initial, [])
     try:
         async for batch in session.events():
             run.view = fold_all(run.view, batch)
@@ -75,7 +78,7 @@ async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
     raise EnvironmentFailed(f"the benchmark's lab failed: {run.view.traffic.failure or run.view.closed}")
 
 
-def _measure_load(run: _Run) -> tuple[float, float]:
+def _measure_load(run: _LabRun) -> tuple[float, float]:
     """Return the throughput in messages per second, and the router's CPU time per message in microseconds."""
     if len(run.samples) < 2 or run.samples[-1].messages == run.samples[0].messages:
         raise EnvironmentFailed("the run was too short to measure on this machine; increase --for")
@@ -86,6 +89,7 @@ def _measure_load(run: _Run) -> tuple[float, float]:
 
 
 def measure(report_progress: Progress, for_us: Micros) -> Report:
+    """Run the router and proxy benchmarks, with `for_us` as the length of each run."""
     for_us = max(for_us, _RUN_MIN_US)
     router = _measure_router(report_progress, for_us)
     proxy = measure_proxy(report_progress, for_us)
@@ -119,13 +123,13 @@ def measure_proxy(report_progress: Progress, for_us: Micros) -> Report:
 
 def _measure_router(report_progress: Progress, for_us: Micros) -> Report:
     report_progress("throughput")
-    messages_per_s, cpu_us = _measure_load(asyncio.run(_run("ring", 3, 0, for_us)))
+    messages_per_s, cpu_us = _measure_load(asyncio.run(_run_lab("ring", 3, 0, for_us)))
     report_progress("client round trip")
-    idle = asyncio.run(_run("idle", 3, _CLIENT_RATE, for_us))
+    idle = asyncio.run(_run_lab("idle", 3, _CLIENT_RATE, for_us))
     report_progress("flood")
-    flood = asyncio.run(_run("flood", 3, _CLIENT_RATE, for_us))
+    flood = asyncio.run(_run_lab("flood", 3, _CLIENT_RATE, for_us))
     report_progress("startup")
-    started = asyncio.run(_run("idle", 5, 0, 1)).view
+    started = asyncio.run(_run_lab("idle", 5, 0, 1)).view
     assert started.lab is not None, "a finished run has opened its lab"
     figures = {
         "messages_per_s": ("Messages per second", messages_per_s),
