@@ -17,8 +17,8 @@ PANES = (
     "events",
     "metrics",
     "why",
-    "lanes",
-    "ribbon",
+    "raft_logs",
+    "leaders",
     "progress",
     "wave",
     "beliefs",
@@ -37,7 +37,7 @@ def stub_selector(name: str) -> Selector:
     def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         lines = [
             f"{name} {width}x{height}",
-            f"cursor {ui.of(LabState).cursor}",
+            f"cursor {ui.of(LabState).selected_node}",
             f"faults {len(view.faults)}",
             f"scroll {ui.scroll}",
         ]

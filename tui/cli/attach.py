@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from tui.cli.exits import GOOD
 
 
 @click.command("attach")
@@ -31,7 +32,8 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
     are running, they are listed.
     """
     from cluster.processes.rundir import base_dir, find_running_lab, list_running, other_bases
-    from tui.cli.dashboard import is_dumb_terminal, require_terminal, run_attached, stop_lab
+    from tui.cli.dashboard import is_dumb_terminal, require_terminal
+    from tui.cli.lab_dashboard import attach_and_show_lab
 
     base = base_dir()
     others = [*other_bases(base)]
@@ -40,13 +42,24 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
         raise UsageError("\n".join((f"several labs are running; {advice}:", *asyncio.run(_list_labs(labs)))))
     run_dir = find_running_lab(base, run, others, numbered=not stop)
     if stop:
-        return stop_lab(str(run_dir))
+        return asyncio.run(_stop_lab(run_dir))
     if lines or is_dumb_terminal():
         from tui.cli.lines import attach_line_client
 
         return attach_line_client(str(run_dir), observe=observe)
     require_terminal()
-    return run_attached(str(run_dir), observe=observe, theme=theme, ascii_only=ascii_only)
+    return attach_and_show_lab(str(run_dir), observe=observe, theme=theme, ascii_only=ascii_only)
+
+
+async def _stop_lab(run_dir: Path) -> int:
+    """Stop a running lab, even if other clients are attached. Return the exit code."""
+    from cluster.session.live import LiveSession
+    from tui.cli.dashboard import print_notice
+
+    session = await LiveSession.attach(str(run_dir))
+    await session.close(end=True)
+    print_notice(f"lab {session.run_dir.name} stopped")
+    return GOOD
 
 
 async def _list_labs(labs: Sequence[Path]) -> list[str]:

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from cluster.core.types import Micros
     from cluster.telemetry.control import LabSpec
     from cluster.telemetry.events import LabOpened
-    from tui.modes.debugger.controller import DebuggedRun
+    from tui.modes.debugger.state import RunSource
+    from tui.modes.debugger.target import DebugTarget
     from tui.web.settings import ShareSettings
 
 
@@ -39,11 +40,13 @@ def show_debugger(
     from cluster.sim.debugger import Debugger
     from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun
+    from tui.modes.debugger.state import RunSource
 
     require_terminal()
     run = DebugRun(debugger, source, divergence_warning)
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
-    asyncio.run(_run_debugger_screen(run, "" if isinstance(debugger, Debugger) else "recorded", share, own_lab))
+    run_source = RunSource.SIMULATION if isinstance(debugger, Debugger) else RunSource.RECORDING
+    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
@@ -68,10 +71,11 @@ async def _debug_live_lab(
 ) -> int:
     from cluster.session.live_debugger import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
+    from tui.modes.debugger.state import RunSource
 
     async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
         debugger.formats["svg"] = render_svg
-        await _run_debugger_screen(LiveDebugRun(debugger), "living", share)
+        await _run_debugger_screen(LiveDebugRun(debugger), RunSource.LIVE, share)
         lost = debugger.lost  # read before the normal shutdown closes the connection
     if lost:
         return print_error(lost, ENVIRONMENT)
@@ -79,7 +83,7 @@ async def _debug_live_lab(
 
 
 async def _run_debugger_screen(
-    run: DebuggedRun, source: str, share: ShareSettings | None, own_lab: LabOpened | None = None
+    run: DebugTarget, source: RunSource, share: ShareSettings | None, own_lab: LabOpened | None = None
 ) -> None:
     """Show `run` in a dashboard that has only the debugger screen.
 
@@ -98,7 +102,7 @@ async def _run_debugger_screen(
         app.context.controller(DebuggerMode).enter()
 
     session = IdleSession()
-    ui = UiState(screen="time", has_lab=False).updated(DebuggerState(source=source))
+    ui = UiState(screen="timeline", has_lab=False).updated(DebuggerState(source=source))
     mode = DebuggerMode(run) if own_lab is None else OwnTimelineMode(run)
     async with mirror_modes(share) as modes:
         app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))

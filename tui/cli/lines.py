@@ -37,7 +37,7 @@ from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_
 from tui.cli.script_report import script_rows
 from tui.cli.summary import format_exit_summary
 from tui.cli.user_paths import config_file, state_home
-from tui.modes.lab.controller import ValidatedCommand, validate_command
+from tui.modes.lab.command_validation import ValidatedCommand, validate_command
 from tui.modes.lab.panes import plain_text
 from tui.modes.lab.summary import describe_lab_stopped_by_quit
 from tui.shell.config import load_config

@@ -202,7 +202,8 @@ def command(
 
     With --headless, run a script and print a report instead.
     """
-    from tui.cli.dashboard import is_dumb_terminal, run_dashboard
+    from tui.cli.dashboard import is_dumb_terminal
+    from tui.cli.lab_dashboard import start_and_show_lab
 
     lines = lines or (not headless and is_dumb_terminal())
     is_script_optional = not script
@@ -248,7 +249,7 @@ def command(
         from tui.cli.lines import run_line_client
 
         return run_line_client(spec, steps)
-    return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
+    return start_and_show_lab(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
 
 
 def _check_output_options(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:

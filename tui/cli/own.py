@@ -226,10 +226,10 @@ def command(**options: Any) -> int:
         )
         return run_own_headless(spec, steps, for_us, runs, output)
 
-    from tui.cli.dashboard import run_dashboard
+    from tui.cli.lab_dashboard import start_and_show_lab
 
     own = replace(spec.own, for_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
-    return run_dashboard(
+    return start_and_show_lab(
         replace(spec, own=own),
         steps,
         theme=options["theme"],

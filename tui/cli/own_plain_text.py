@@ -10,7 +10,7 @@ from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
 from tui.modes.own.panes.narrator import narrate
 from tui.modes.own.servers.panes.narrator import narrate as narrate_servers
 from tui.modes.own.servers.view import describe_server_state, find_server
-from tui.modes.own.view import find_leader, first_violation, node_state, traffic_of
+from tui.modes.own.view import display_state, find_leader, first_violation, traffic_of
 from tui.widgets.drawing.spans import count
 
 _STATE_DESCRIPTIONS = {"follower": "running", "leader": "the leader", "stale": "a stale leader", "dead": "down"}
@@ -52,7 +52,7 @@ def describe_node(view: ClusterView, node: NodeId) -> str:
     if (server := find_server(view, node)) is not None:
         address = f", client address {server.client_address}" if server.client_address else ""
         return f"{server.name} ({node}): {describe_server_state(view, node)}{address}."
-    state = node_state(view, node)
+    state = display_state(view, node)
     counts = traffic_of(view, node)
     messages = f"{count(counts.sent, 'message')} sent, {counts.received} received, {counts.unread} unread"
     return f"{node} is {_STATE_DESCRIPTIONS.get(state, state)}: {messages}."

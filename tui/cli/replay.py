@@ -53,7 +53,8 @@ def command(
         from tui.cli.watch import show_finished_run
 
         return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only, share=share)
-    from tui.cli.dashboard import is_dumb_terminal, require_terminal, show_session
+    from tui.cli.dashboard import is_dumb_terminal, require_terminal
+    from tui.cli.lab_dashboard import show_recording
     from tui.state import StatusText, UiState
 
     if lines or is_dumb_terminal():
@@ -70,7 +71,7 @@ def command(
         ascii=ascii_only,
         status=StatusText(playback.note.removeprefix(f"{file}: ")),
     )
-    return show_session(playback, playback.initial, ui, theme, share)
+    return show_recording(playback, playback.initial, ui, theme, share)
 
 
 def _print_as_text(file: str) -> int:

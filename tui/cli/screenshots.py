@@ -180,7 +180,7 @@ async def _capture_debugger(out_dir: Path) -> None:
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.advance()
     screenshot = await capture_dashboard(
-        EMPTY, shot.size, shot.keys, UiState(screen="time", has_lab=False), debugged=run
+        EMPTY, shot.size, shot.keys, UiState(screen="timeline", has_lab=False), debugged=run
     )
     write_svg_and_png(screenshot.svg, shot.size[0], out_dir / shot.name)
     _print_progress(f"{out_dir / shot.name}.svg and .png")

@@ -15,7 +15,7 @@ from tests.tui import sample_views as views
 from tests.tui.fake_session import FakeSession
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE, VIOLATION
 from tui.cli.lines import LineClient
-from tui.modes.lab.controller import validate_command
+from tui.modes.lab.command_validation import validate_command
 from tui.shell.store import Store
 from tui.state import UiState
 

@@ -123,7 +123,7 @@ def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> N
 
 def test_dashboard_accepts_messages_without_record(monkeypatch: pytest.MonkeyPatch) -> None:
     specs = []
-    monkeypatch.setattr("tui.cli.dashboard.run_dashboard", lambda spec, *_, **__: specs.append(spec) or GOOD)
+    monkeypatch.setattr("tui.cli.lab_dashboard.start_and_show_lab", lambda spec, *_, **__: specs.append(spec) or GOOD)
     assert run(["live", "--messages"]) == GOOD
     assert [(spec.turns, spec.record) for spec in specs] == [(True, "")]
 

@@ -157,7 +157,7 @@ async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
         run = new_debug_run()
         await run.advance()
         return await capture_dashboard(
-            EMPTY, size, scene.keys, UiState(screen="time", has_lab=False, ascii=scene.ascii), debugged=run
+            EMPTY, size, scene.keys, UiState(screen="timeline", has_lab=False, ascii=scene.ascii), debugged=run
         )
     if scene.screen:
         demo = DemoState(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None

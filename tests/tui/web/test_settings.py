@@ -134,7 +134,7 @@ def test_missing_extra_prints_the_install_command(
 @pytest.mark.exhaustive
 def test_commands_import_no_web_module_unless_shared() -> None:
     program = (
-        "import sys, tui.app; from tui.cli import dashboard, debug, demo, live, own, replay; "
+        "import sys, tui.app; from tui.cli import dashboard, debug, demo, lab_dashboard, live, own, replay; "
         "print([name for name in sys.modules if name.startswith(('aiohttp', 'tui.web'))])"
     )
     assert subprocess.check_output([sys.executable, "-c", program], cwd=CHECKOUT, text=True) == "[]\n"

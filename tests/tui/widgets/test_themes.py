@@ -53,7 +53,7 @@ def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
         rows_of = MODES.load_selector(name)
         for width, height in ((48, 14), (118, 40)):
             for ui in (
-                ui_state(cursor="n3", marked=("n4",)),
+                ui_state(selected_node="n3", marked_nodes=("n4",)),
                 ui_state(colour=False, ascii=True, order="commit", armed=False),
             ):
                 for style in sorted(styles_of(rows_of(view, ui, width, height))):
@@ -73,9 +73,9 @@ def test_every_documented_style_name_is_defined(name: str) -> None:
 
 def test_every_name_of_the_frame_is_a_style() -> None:
     sheet = ThemeStyles(THEMES[0])
-    ui = ui_state(marked=("n1",), filter="x", status=StatusText("heal"), undo=StatusText("cut"))
+    ui = ui_state(marked_nodes=("n1",), filter="x", status=StatusText("heal"), undo_description=StatusText("cut"))
     rows = [*key_rows(MODES, ui, 120), *status_rows(VIEWS["mock-up"], ui, 120)]
-    for verb in (":", "/", "cut", "degrade"):
+    for verb in (":", "/", "partition", "degrade"):
         rows += prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3)
     assert [name for name in sorted(styles_of(rows)) if not sheet.is_defined(name)] == []
 
@@ -105,7 +105,7 @@ def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str
 @cache
 def written() -> frozenset[str]:
     """Return every style that panes and borders use, alone and under the cursor."""
-    ui = ui_state(marked=("n1",), filter="x", status=StatusText("heal"), undo=StatusText("cut"))
+    ui = ui_state(marked_nodes=("n1",), filter="x", status=StatusText("heal"), undo_description=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
     names |= styles_of(
         [
@@ -114,7 +114,7 @@ def written() -> frozenset[str]:
             *status_rows(VIEWS["mock-up"], ui, 120),
         ]
     )
-    for verb in (":", "/", "cut", "degrade"):
+    for verb in (":", "/", "partition", "degrade"):
         names |= styles_of(prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3))
     names |= set(STYLES)
     return frozenset(names | {f"{name}+cursor" for name in names if not name.startswith("phi.")})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.debugger.panes import message, reasons
+from tui.modes.debugger.panes import message, why
 from tui.modes.debugger.view import DebugView
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
@@ -11,4 +11,4 @@ from tui.widgets.drawing.spans import text_of
 
 def format_selected_message(view: DebugView, ui: UiState) -> str:
     """Return the details of the selected message, followed by its causes."""
-    return "\n".join(text_of(pane.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX)) for pane in (message, reasons))
+    return "\n".join(text_of(pane.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX)) for pane in (message, why))

@@ -1,42 +1,41 @@
-"""The keys and footer of the debugger mode.
-
-The debugger appears in two places: as the timeline tab of a lab's dashboard, and on its own in `faultline debug`.
-
-A *branch* is an alternative continuation of a simulated run; action names use the word "future" for it. A *scope* is a
-set of keys that are active together.
-"""
+"""The keys and footer of the debugger screen, both in `faultline debug` and in the dashboard's timeline tab."""
 
 from __future__ import annotations
 
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.shell.action import Action
 from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
-TOPICS = {"debugger": "Timeline"}
+HELP_HEADING_BY_GROUP = {"debugger": "Timeline"}
 
-# Each group maps action names to priorities. A narrow footer drops the highest numbers first.
-# "cut", "undo", "heal-all" and "freeze" control the lab, and appear only in the timeline tab. Of these, "freeze" is
-# dropped last, because it is more useful on a timeline than the fault keys.
+# Each group maps action names to ranks. A narrow footer keeps the lowest ranks, and breaks ties by name.
+# "create-partition", "undo", "heal-all" and "freeze" control the lab, and appear only in the timeline tab. Of these,
+# "freeze" is dropped last, because it is more useful on a timeline than the fault keys.
 _FOOTER_GROUPS = (
-    {"cut": 3},
-    {"time-back": 3, "open-row": 3, "to-cause": 1, "to-effect": 2, "why-this": 1, "next-hit": 2},
-    {"search-run": 3, "go-on": 0, "drop-message": 0, "compare-futures": 1, "leave-future": 2, "debug-command": 3},
+    {"create-partition": 3},
+    {"select-previous-message": 3, "open-row": 3, "to-cause": 1, "to-effect": 2, "why-selected": 1, "next-match": 2},
+    {
+        "search-run": 3,
+        "freeze-or-resume": 0,
+        "drop-message": 0,
+        "compare-branches": 1,
+        "leave-branch-or-undo": 2,
+        "debug-command": 3,
+    },
     {"undo": 5, "heal-all": 4, "freeze": 0},
     GENERAL_KEYS,
 )
-# The actions that do not apply to each kind of run (`DebuggerState.source`): "" is a simulation, "living" is a live
-# cluster, and "recorded" is a recording. Only a live cluster can resume ("go-on"), and only a simulation has branches.
 _UNAVAILABLE_ACTIONS = {
-    "": ("go-on",),
-    "living": ("compare-futures",),
-    "recorded": ("go-on", "drop-message", "compare-futures", "leave-future"),
+    RunSource.SIMULATION: ("freeze-or-resume",),
+    RunSource.LIVE: ("compare-branches",),
+    RunSource.RECORDING: ("freeze-or-resume", "drop-message", "compare-branches", "leave-branch-or-undo"),
 }
 
 ACTIONS: tuple[Action, ...] = (
     Action(
-        name="time",
+        name="timeline",
         scope="tabs",
         keys=("4",),
         key_label="4",
@@ -58,7 +57,7 @@ ACTIONS: tuple[Action, ...] = (
         "Starts message tracing.",
     ),
     Action(
-        name="time-back",
+        name="select-previous-message",
         scope="debugger",
         keys=("comma", "left"),
         key_label=", .",
@@ -68,7 +67,7 @@ ACTIONS: tuple[Action, ...] = (
         "If a row has several messages, each is selected in turn.",
     ),
     Action(
-        name="time-on",
+        name="select-next-message",
         scope="debugger",
         keys=("full_stop", "right"),
         key_label=".",
@@ -77,7 +76,7 @@ ACTIONS: tuple[Action, ...] = (
         description="Select the next message.",
     ),
     Action(
-        name="time-begin",
+        name="go-to-start",
         scope="debugger",
         keys=("home",),
         key_label="home",
@@ -86,7 +85,7 @@ ACTIONS: tuple[Action, ...] = (
         description="Go to the start of the run.",
     ),
     Action(
-        name="time-end",
+        name="go-to-end",
         scope="debugger",
         keys=("end",),
         key_label="end",
@@ -126,7 +125,7 @@ ACTIONS: tuple[Action, ...] = (
         keywords="find the effect",
     ),
     Action(
-        name="why-this",
+        name="why-selected",
         scope="debugger",
         keys=("w",),
         key_label="w",
@@ -136,7 +135,7 @@ ACTIONS: tuple[Action, ...] = (
         keywords="explain why this happened",
     ),
     Action(
-        name="next-hit",
+        name="next-match",
         scope="debugger",
         keys=("n",),
         key_label="n N",
@@ -146,7 +145,7 @@ ACTIONS: tuple[Action, ...] = (
         keywords="go to the next election or fault",
     ),
     Action(
-        name="last-hit",
+        name="previous-match",
         scope="debugger",
         keys=("N", "shift+n"),
         key_label="N",
@@ -186,7 +185,7 @@ ACTIONS: tuple[Action, ...] = (
     ),
     Action(
         name="drop-message",
-        scope="branches",
+        scope="edit-run",
         keys=("d",),
         key_label="d",
         group="debugger",
@@ -195,8 +194,8 @@ ACTIONS: tuple[Action, ...] = (
         keywords="see what happens if this message is lost",
     ),
     Action(
-        name="compare-futures",
-        scope="branches",
+        name="compare-branches",
+        scope="edit-run",
         keys=("v",),
         key_label="v",
         group="debugger",
@@ -204,8 +203,8 @@ ACTIONS: tuple[Action, ...] = (
         description="Show or hide a side-by-side comparison of two branches.",
     ),
     Action(
-        name="leave-future",
-        scope="branches",
+        name="leave-branch-or-undo",
+        scope="edit-run",
         keys=("u",),
         key_label="u",
         group="debugger",
@@ -213,8 +212,8 @@ ACTIONS: tuple[Action, ...] = (
         description="Return to the parent branch. In a live cluster, undo the last fault.",
     ),
     Action(
-        name="go-on",
-        scope="branches",
+        name="freeze-or-resume",
+        scope="edit-run",
         keys=("space",),
         key_label="space",
         group="debugger",
@@ -240,19 +239,21 @@ ACTIONS: tuple[Action, ...] = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active key scopes.
+    """Return the active scopes (named sets of actions).
 
-    The keys that control the lab are active only in the timeline tab, and the branch keys only in `faultline debug`.
+    The timeline tab has the lab's fault keys. `faultline debug` instead has the keys that change the debugged run,
+    such as the one that drops a message.
     """
     if ui.of(DebuggerState).is_timeline_tab:
-        return SHELL_SCOPES | {"debugger", "cluster"}
-    return (SHELL_SCOPES - {"tabs"}) | {"debugger", "branches"}
+        return SHELL_SCOPES | {"debugger", "lab-and-timeline"}
+    return (SHELL_SCOPES - {"tabs"}) | {"debugger", "edit-run"}
 
 
 def unavailable_actions(ui: UiState) -> tuple[str, ...]:
     """Return the actions that the footer and the help omit for this kind of run."""
-    return _UNAVAILABLE_ACTIONS.get(ui.of(DebuggerState).source, ())
+    return _UNAVAILABLE_ACTIONS[ui.of(DebuggerState).source]
 
 
 def footer(ui: UiState) -> Footer:
+    """Return the key hints for the bottom row of the screen."""
     return Footer(_FOOTER_GROUPS, unavailable_actions(ui))

@@ -1,17 +1,12 @@
-"""Supplies the data for the dashboard's timeline tab, which draws the nodes' messages as a sequence diagram.
+"""Builds the timeline (the sequence diagram of messages) for the built-in nodes, from a running lab or a recording.
 
 While tracing is on, each node sends *reports* of what it does, such as "received a vote request and sent a vote". The
-reports of all nodes are merged into the *trace*, a time-ordered list of numbered *steps*. The *timeline* is the diagram
-of that trace.
-
-`LabTimeline` builds the timeline of a running lab (a cluster), and `load_recorded_timeline` that of a recording. Unlike
-`faultline debug --live`, the tab never freezes the lab.
+reports of all nodes are merged in time order into the *trace*, which the timeline draws.
 """
 
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable, Iterable
 from itertools import takewhile
 from typing import Final
@@ -19,27 +14,26 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes import debug_commands
+from cluster.causes.claims import TraceIncomplete
 from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.diagram import Diagram, DiagramRow, is_first_start
+from cluster.causes.diagram import DiagramRow, is_first_start
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.reasons import Reason
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
-from cluster.telemetry.turns import RECORD, START
+from cluster.telemetry.turns import RECORD, START, GapCause
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.run import DebugRun, Destination, build_branch
+from tui.modes.debugger.polling_timeline import PollingTimeline
+from tui.modes.debugger.run import DebugRun
+from tui.modes.debugger.target import Destination
+from tui.modes.debugger.view import Branch
 
-REDRAW_INTERVAL_S = 0.5  # the minimum interval between periodic redraws
-FIRST_DRAW_INTERVAL_S = 0.05  # replaces `REDRAW_INTERVAL_S` while a visible timeline has no rows yet
-# A hidden timeline is redrawn once it lags by this many steps, so that opening it never has a long backlog to draw.
-HIDDEN_LAG_STEPS = 3_000
-# Redrawing a visible timeline takes at most 1/8 of the dashboard's time.
-_REDRAW_TIME_DIVISOR: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
 _REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
 # Reports that span this much lab time are merged in one go. Key presses are handled between two such slices.
@@ -47,13 +41,22 @@ _MERGE_SLICE_US: Final[Micros] = 100 * MS
 # If no report arrives for this long, tracing is considered off. A traced node reports far more often.
 _REPORT_TIMEOUT_US: Final[Micros] = 1_000 * MS
 _BEFORE_TRACE_TEXT: Final = "before the trace"
+NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND  # a trace younger than this has "just started"
+# The next three notices are for command output that needs events from before the start of the trace.
+NEW_TRACE_NOTICE = (
+    "Tracing has just started, so earlier suspicions and other events cannot be explained. "
+    "Try again after the event recurs."
+)
+BEFORE_TRACE_NOTICE = "Events from before tracing began cannot be explained. Try again after a new event."
+TOO_OLD_NOTICE = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
 
 
-def _reject_export(name: str, data: bytes) -> None:
+def _reject_file_write(name: str, data: bytes) -> None:
+    """Fail the debugger's `export` command, because the timeline tab does not save files."""
     raise UsageError(f"cannot write {name} from the dashboard: open a recording in 'faultline debug' to export")
 
 
-class _TraceReader(ReadOnlyDebugger[RecordedRun]):
+class _TimelineDebugger(ReadOnlyDebugger[RecordedRun]):
     """The read-only debugger, with error messages that say where an unsupported command is available."""
 
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
@@ -62,30 +65,7 @@ class _TraceReader(ReadOnlyDebugger[RecordedRun]):
         return "this command needs a simulated run: faultline debug SEED"
 
 
-class LiveTimeline(DebugRun):
-    """Base class of the timelines that follow a running lab. Run `advance` as a background task."""
-
-    _is_shown: Callable[[], bool]
-
-    async def advance(self) -> None:
-        """Call `refresh` periodically until canceled."""
-        while True:
-            began_s = time.monotonic()
-            await self.refresh()
-            waits_for_first = self._is_shown() and not self.view.branch.rows
-            busy_s = time.monotonic() - began_s
-            await asyncio.sleep(
-                FIRST_DRAW_INTERVAL_S
-                if waits_for_first
-                else max(REDRAW_INTERVAL_S, _REDRAW_TIME_DIVISOR * busy_s if self._is_shown() else 0)
-            )
-
-    async def refresh(self) -> None:
-        """Extend the trace, and redraw the timeline if necessary."""
-        raise NotImplementedError
-
-
-class LabTimeline(LiveTimeline):
+class BuiltinLabTimeline(PollingTimeline):
     """The timeline of a running lab. Feed it with `add_reports` and `add_events`.
 
     Args:
@@ -95,21 +75,21 @@ class LabTimeline(LiveTimeline):
             it.
     """
 
+    _debugger: _TimelineDebugger
+
     def __init__(
         self,
         get_cluster_view: Callable[[], ClusterView],
         is_shown: Callable[[], bool],
         send_command: Callable[[str], None],
     ) -> None:
-        self._lab = get_cluster_view
-        self._is_shown = is_shown
+        self._get_cluster_view = get_cluster_view
         self._send = send_command
         self._merged_us = get_cluster_view().latest_event_us
         self._last_report_us: Micros | None = None
-        self._reader = _TraceReader(_create_run(get_cluster_view(), self._merged_us), _reject_export)
-        self._diagram = Diagram(self._reader.run.trace)
-        super().__init__(self._reader, "")
-        self.view = replace(self.view, is_live=True)
+        super().__init__(
+            _TimelineDebugger(_create_run(get_cluster_view(), self._merged_us), _reject_file_write), is_shown
+        )
 
     def restart(self) -> None:
         """Start a new trace when the next report arrives, and keep the old trace until then.
@@ -119,77 +99,74 @@ class LabTimeline(LiveTimeline):
         self._last_report_us = None
 
     @property
-    def has_messages(self) -> bool:
+    def has_started(self) -> bool:
         """Whether the trace has started: a report has arrived, and `restart` has not been called since."""
         return self._last_report_us is not None
 
     @property
-    def is_trimmed(self) -> bool:
-        """Whether the oldest steps have been discarded."""
-        return self._reader.run.is_trimmed
-
-    @property
     def is_receiving(self) -> bool:
         """Whether a report has arrived recently, which shows that tracing is on."""
-        return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _REPORT_TIMEOUT_US
+        return (
+            self._last_report_us is not None
+            and self._get_cluster_view().now_us - self._last_report_us < _REPORT_TIMEOUT_US
+        )
 
     def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
         """Queue a batch of one node's reports for merging. The first batch starts the trace."""
         if not isinstance(reports, TraceBatch):  # the tab ignores breakpoints
             return
         missed = reports.missed
-        if not self.has_messages:
+        if not self.has_started:
             first = next(iter(decode_turn_reports(reports.body)), None)
             if first is None:
                 return
-            self._reader.run = _create_run(self._lab(), first.at_us)
-            self._reader.step = 0
+            self._debugger.run = _create_run(self._get_cluster_view(), first.at_us)
+            self._debugger.step = 0
             self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
             missed += not (isinstance(first, TurnReport) and first.input in (START, RECORD))
-        self._reader.run.add_reports(reports.node, reports.body, missed)
-        self._last_report_us = self._lab().latest_event_us
+        self._debugger.run.add_reports(reports.node, reports.body, missed)
+        self._last_report_us = self._get_cluster_view().latest_event_us
 
     def add_events(self, events: Iterable[Event]) -> None:
         """Queue lab events, such as faults, for merging. Events are ignored until the trace has started."""
-        for event in events if self.has_messages else ():
-            self._reader.run.add_event(event)
+        for event in events if self.has_started else ():
+            self._debugger.run.add_event(event)
 
-    async def refresh(self) -> None:
-        """Merge the queued reports into the trace, and redraw the timeline if it is shown or lags far behind."""
-        async with self._debugger_lock:
-            view = self._lab()
-            # The newest reports stay queued, because earlier ones from other nodes may still arrive.
-            while self.has_messages and self._merged_us < view.latest_event_us - _REPORT_DELAY_MAX_US:
-                self._merged_us = min(self._merged_us + _MERGE_SLICE_US, view.latest_event_us - _REPORT_DELAY_MAX_US)
-                self._reader.run.merge_until(self._merged_us)
-                await asyncio.sleep(0)
-            run = self._reader.run
-            branch = self.view.branch
-            if view.closed:
-                run.merge_until(END_OF_TIME_US)
-            if not self._is_shown() and run.steps_available - branch.step_count < HIDDEN_LAG_STEPS:
-                return
-            if run.steps_available != branch.step_count or run.trace is not branch.trace:
-                self._update_view(**await asyncio.to_thread(self._rebuild_branches))
-            if (state := self._describe_lab_status()) != self.view.description:
-                self._update_view(description=state)
+    async def _extend_trace(self) -> None:
+        """Merge the queued reports and events into the trace."""
+        view = self._get_cluster_view()
+        # The newest reports stay queued, because earlier ones from other nodes may still arrive.
+        until_us = view.latest_event_us - _REPORT_DELAY_MAX_US
+        while self.has_started and self._merged_us < until_us:
+            self._merged_us = min(self._merged_us + _MERGE_SLICE_US, until_us)
+            self._debugger.run.merge_until(self._merged_us)
+            await asyncio.sleep(0)
+        if view.closed:
+            self._debugger.run.merge_until(END_OF_TIME_US)
+
+    def _draw_trace(self) -> Branch:
+        branch = super()._draw_trace()
+        return replace(branch, rows=_without_initial_starts(branch.rows))
 
     def _describe_lab_status(self) -> str:
-        """Return the lab's status for the title bar."""
-        view = self._lab()
+        view = self._get_cluster_view()
         if view.closed:
             return "lab stopped"
         if view.frozen:
             return "lab frozen"
-        return "lab running" if self.is_receiving or not self.has_messages else "tracing off"
+        return "lab running" if self.is_receiving or not self.has_started else "tracing off"
 
-    def _rebuild_branches(self) -> dict[str, object]:
-        run = self._reader.run
-        if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
-            self._diagram = Diagram(run.trace)
-        branch = build_branch(run, diagram=self._diagram)
-        return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
+    def describe_missing_history(self, causes: Iterable[Reason]) -> str:
+        """Return a notice if `causes`, the output of `why`, leads back to before the start of the trace, or else ""."""
+        gaps = (reason.claim for reason in causes if isinstance(reason.claim, TraceIncomplete))
+        if not any(gap.cause is GapCause.BEFORE_TRACE for gap in gaps):
+            return ""
+        if self._debugger.run.is_trimmed:
+            return TOO_OLD_NOTICE
+        branch = self.view.branch
+        is_new = branch.time_of_step(branch.step_count) < NEW_TRACE_AGE_MAX_US
+        return NEW_TRACE_NOTICE if is_new else BEFORE_TRACE_NOTICE
 
     async def run_command(self, line: str, step: int) -> Destination | None:
         """Send a lab command or `undo` to the lab, or answer a query such as `why` about the trace at `step`.
@@ -238,6 +215,6 @@ def load_recorded_timeline(path: str) -> DebugRun:
     # Open the file again, so that no file handle is shared with the playback.
     recording = Recording(path)
     try:
-        return DebugRun(ReadOnlyDebugger(load_recorded_run(recording), _reject_export), "replay")
+        return DebugRun(ReadOnlyDebugger(load_recorded_run(recording), _reject_file_write), "replay")
     finally:
         recording.close()

@@ -11,7 +11,7 @@ TIME_BAR_SYMBOLS = [
     Symbol("┼ ●", "title", "fault, selected row"),
 ]
 LEGENDS: dict[str, Legend] = {
-    "time": {
+    "timeline": {
         "Messages": [
             Symbol("▸", "marked", "selected row"),
             Symbol("↑ ↓", "accent", "cause or effect of the selected row"),

@@ -23,7 +23,8 @@ from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.session.live_debugger import LiveDebugger
-from tui.modes.debugger.run import CLEARED_OUTPUT_FIELDS, Destination, build_branch
+from tui.modes.debugger.run import CLEARED_OUTPUT_FIELDS, build_branch
+from tui.modes.debugger.target import Destination
 from tui.modes.debugger.view import Branch, DebugView
 
 _REDRAW_INTERVAL_S: Final = 0.5  # faster updates would be unreadable

@@ -11,7 +11,8 @@ from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
 
 if TYPE_CHECKING:
-    from tui.modes.debugger.controller import DebuggedRun, DebuggerController
+    from tui.modes.debugger.controller import DebuggerController
+    from tui.modes.debugger.target import DebugTarget
 
 
 class DebuggerMode(Mode["DebuggerController"]):
@@ -22,23 +23,23 @@ class DebuggerMode(Mode["DebuggerController"]):
     """
 
     name = "debugger"
-    screens = {"time": "tui.modes.debugger.screen:DebuggerScreen"}
+    screens = {"timeline": "tui.modes.debugger.screen:DebuggerScreen"}
     panes = {
-        "time_state": "tui.modes.debugger.panes.cluster_state",
+        "debugger_summary": "tui.modes.debugger.panes.cluster_state",
         "diagram": "tui.modes.debugger.panes.diagram",
         "message": "tui.modes.debugger.panes.message",
-        "time_sentence": "tui.modes.debugger.panes.narrator",
-        "other": "tui.modes.debugger.panes.other_branch",
-        "reasons": "tui.modes.debugger.panes.reasons",
-        "time_status": "tui.modes.debugger.panes.status",
-        "time_line": "tui.modes.debugger.panes.time_bar",
-        "time_title": "tui.modes.debugger.panes.title",
+        "debugger_narrator": "tui.modes.debugger.panes.narrator",
+        "other_branch": "tui.modes.debugger.panes.other_branch",
+        "debugger_why": "tui.modes.debugger.panes.why",
+        "debugger_status": "tui.modes.debugger.panes.status",
+        "debugger_time_bar": "tui.modes.debugger.panes.time_bar",
+        "debugger_title": "tui.modes.debugger.panes.title",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS
-    topics = keys.TOPICS
+    topics = keys.HELP_HEADING_BY_GROUP
 
-    def __init__(self, run: DebuggedRun | None = None) -> None:
+    def __init__(self, run: DebugTarget | None = None) -> None:
         self._run = run
 
     def create_controller(self, context: Context) -> DebuggerController:

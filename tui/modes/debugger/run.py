@@ -16,7 +16,6 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, Final
 
-import msgspec
 from msgspec.structs import replace
 
 from cluster.causes import debug_commands
@@ -27,6 +26,7 @@ from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
+from tui.modes.debugger.target import Destination
 from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # simulating this many steps takes about 20 ms
@@ -35,17 +35,6 @@ CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "output_lines"
 # The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
 # number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
-
-
-class Destination(msgspec.Struct, frozen=True):
-    """The position to select after a command.
-
-    It is the last row if `is_newest_row` is true. Otherwise, it is `step` and the message ID `message` (0 for none).
-    """
-
-    step: int
-    message: int = 0
-    is_newest_row: bool = False
 
 
 class DebugRun:
@@ -66,7 +55,7 @@ class DebugRun:
             description=source, command=source if notice else "", output_lines=(notice,) if notice else ()
         )
         self.initial_step = debugger.step  # initially selected step
-        self._update_view(**self._rebuild_branches())
+        self._update_view(branches=self._build_branches(), current_name=debugger.run.name)
 
     # ---- the run ------------------------------------------------------------------------------------------------
 
@@ -79,16 +68,21 @@ class DebugRun:
                 run.advance_to(run.steps_available + STEPS_PER_SLICE)
                 if run.steps_available >= next_redraw_step or run.over:
                     next_redraw_step = 2 * run.steps_available
-                    self._update_view(**await asyncio.to_thread(self._rebuild_branches))
+                    await self._redraw()
             await asyncio.sleep(0)
 
-    def _rebuild_branches(self) -> dict[str, object]:
-        """Rebuild the changed branches and return the view fields to update. Slow for a long run."""
+    async def _redraw(self, **fields: object) -> None:
+        """Rebuild the diagram rows in a thread, then publish them together with the other `DebugView` `fields`."""
+        branches = await asyncio.to_thread(self._build_branches)
+        self._update_view(**fields, branches=branches, current_name=self._debugger.run.name)
+
+    def _build_branches(self) -> tuple[Branch, ...]:
+        """Return every branch with its diagram rows, rebuilding those that have changed. Slow for a long run."""
         for name, run in self._debugger.branches.items():
             cached = self._branches.get(name)
             if cached is None or cached.step_count != run.steps_available or cached.is_finished != run.over:
                 self._branches[name] = build_branch(run)
-        return {"branches": tuple(self._branches.values()), "current_name": self._debugger.run.name}
+        return tuple(self._branches.values())
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
@@ -116,7 +110,7 @@ class DebugRun:
                     if blame_answer is None:
                         return None
                 destination, answer = await asyncio.to_thread(self._execute, line, command, step, blame_answer)
-                self._update_view(**answer, **await asyncio.to_thread(self._rebuild_branches))
+                await self._redraw(**answer)
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:

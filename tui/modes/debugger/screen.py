@@ -1,4 +1,8 @@
-"""The debugger screen: the sequence diagram, the selected message and its causes."""
+"""The layout of the debugger screen: the sequence diagram above, and the selected message and its causes below.
+
+A simulation can have several *branches*: alternative continuations, such as one in which a message is dropped. While
+the user compares two branches, the screen shows two diagrams.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from textual.containers import Horizontal
 from cluster.telemetry.chapters import Position
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
-from tui.modes.debugger.panes.reasons import WHY_PANE as WHY
+from tui.modes.debugger.panes.why import WHY_PANE
 from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -20,35 +24,38 @@ BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output 
 
 
 class DebuggerScreen(ModeScreen):
-    """The debugger screen. While two branches are compared, it shows their diagrams side by side."""
+    """Arranges and titles the debugger's panes."""
 
     PANES = (
         Pane("diagram", "TIMELINE"),
         Pane("message", "MESSAGE"),
-        Pane("reasons", "WHY"),
+        Pane("debugger_why", "WHY"),
     )
-    OUTPUT_PANE = Pane("reasons", "ANSWER")  # replaces WHY while command output is shown
-    OTHER_BRANCH_PANE = Pane("other", "TIMELINE")  # the second diagram in a comparison
+    # The WHY pane has another title while it shows command output instead of causes.
+    WHY_PANE_WITH_OUTPUT = Pane("debugger_why", "ANSWER")
+    OTHER_BRANCH_PANE = Pane("other_branch", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
-    TITLE = "time_title"
-    SUMMARY = "time_state"
-    NARRATOR = "time_sentence"
+    # The IDs, in `DebuggerMode.panes`, of the bars above and below the panes.
+    TITLE = "debugger_title"
+    SUMMARY = "debugger_summary"
+    NARRATOR = "debugger_narrator"
     _compared_branches: tuple[Branch, Branch] | None = None
     _shows_output = _why_focused = _why_has_entries = False
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
             yield self.framed("diagram")
-            yield self.framed("other")
+            yield self.framed("other_branch")
         with Horizontal(id="below"):
             yield self.framed("message")
-            yield self.framed("reasons")
+            yield self.framed("debugger_why")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.OUTPUT_PANE)
+        panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.WHY_PANE_WITH_OUTPUT)
         return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        """Adapt the layout to a comparison or to command output, and repaint. Return the number of changed lines."""
         assert isinstance(view, DebugView)
         branches = compared_branches(view, ui)
         has_output = bool(view.command)
@@ -56,35 +63,33 @@ class DebuggerScreen(ModeScreen):
             self._layout_key = ()
         self._compared_branches = branches
         self._shows_output = has_output and not view.reasons
-        self._why_focused = ui.pane == WHY
+        self._why_focused = ui.pane == WHY_PANE
         self._why_has_entries = has_output or bool(why_entries(view, ui))
         self.set_class(branches is not None, "-compares")
         self.set_class(has_output, "-answers")
         return super().repaint(view, ui, position)
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the panes shown with the `focused` pane on a small terminal.
-
-        In a comparison, each branch's diagram is shown with the other one. Otherwise, the focused pane is shown alone.
-        """
-        pairs = {"diagram": ("other",), "other": ("diagram",)}
+        """Keep both diagrams of a comparison visible on a small terminal, which otherwise shows only one pane."""
+        pairs = {"diagram": ("other_branch",), "other_branch": ("diagram",)}
         return pairs.get(focused, ()) if self._compared_branches is not None else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
+        """Set the height of the MESSAGE and WHY panes."""
         roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared_branches is None)
         below_lines = BOTTOM_PANES_HEIGHT_LARGE if roomy else BOTTOM_PANES_HEIGHT
         self.query_one("#below").styles.height = "1fr" if self.single else below_lines
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)
-        if pane in ("diagram", "other") and self._compared_branches is not None:
-            shown = self._compared_branches[pane == "other"]
+        if pane in ("diagram", "other_branch") and self._compared_branches is not None:
+            shown = self._compared_branches[pane == "other_branch"]
             return ((f"  {shown.name}  ", "accent"), (shown.fork_command or "original run", "text"))
         if pane == "diagram":
             rows = len(view.branch.rows)
             messages = view.branch.message_count
             return ((f"  {rows:,} row{'s' * (rows != 1)} for {messages:,} message{'s' * (messages != 1)}", "dim"),)
-        return self._why_key_hints() if pane == "reasons" and self._why_has_entries else ()
+        return self._why_key_hints() if pane == "debugger_why" and self._why_has_entries else ()
 
     def _why_key_hints(self) -> Row:
         """Return the key hints for the title of the WHY pane."""
@@ -98,10 +103,11 @@ class DebuggerScreen(ModeScreen):
         return ((("   ↑↓", "key"),) if self._shows_output else (("   ↑↓ enter ", "key"), ("jump", "dim"))) + closes
 
     def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
+        """Paint the common bars and the time bar. Return the number of changed lines."""
         line = self._find_widget("timeline")
         return super()._paint_bars(view, ui, position) + line.show(
-            self._painter.rows("time_line", view, ui, line.content_width, 1)
+            self._painter.rows("debugger_time_bar", view, ui, line.content_width, 1)
         )
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
-        return self._painter.rows("time_status", view, ui, width, 1)
+        return self._painter.rows("debugger_status", view, ui, width, 1)

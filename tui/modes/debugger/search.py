@@ -27,7 +27,7 @@ BODY_SEARCH_HINT = "Type a value, text or message type. Examples: 17, 17 lost, g
 
 
 class Navigator(Protocol):
-    """The parts of the debugger's controller that the search uses."""
+    """The parts of `DiagramNavigator` that the search uses."""
 
     def go_to(self, step: int, message: int = 0, match_number: int = 0, match_count: int = 0) -> None: ...
     def show_notice(self, text: str) -> None: ...

@@ -2,9 +2,6 @@
 
 For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab.
 
-Validation uses a `Roster`, which is a snapshot of the nodes, roles and faults, and a `Dialect`, which lists the targets
-and settings that this kind of lab accepts.
-
 Invariants:
 - Sending a command does not change the displayed cluster state. Only events from the lab do.
 - A command that would lose the quorum or data needs confirmation. All others are sent at once.
@@ -16,13 +13,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Container
 from functools import partial
-from typing import NamedTuple, cast
+from typing import cast
 
 from msgspec.structs import replace
 
-from cluster.commands import BY_NAME, Command, Roster, complete, consequence, display_command, parse
-from cluster.commands.dialect import LAB, Dialect
-from cluster.commands.model import Wipe
+from cluster.commands import Roster, complete, parse
+from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.chapters import Position
@@ -30,14 +26,15 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
+from tui.modes.lab.command_validation import predict_consequence, validate_command
 from tui.modes.lab.fault_menus import MENUS, find_choice
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
-from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
+from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.playback import Playback, PlaybackController
 from tui.modes.lab.reducer import (
     CursorMoved,
-    LogLineSelected,
+    LogGroupSelected,
     NodeMarkToggled,
     OptionCycled,
     RumourSelected,
@@ -82,13 +79,13 @@ class LabController(Controller):
             ":",
             label=lambda: ":",
             complete=self.complete_command,
-            preview=self.explain_command,
+            preview=self.usage_hints,
             run_command=self.validate_and_send,
         )
         self._tuning_prompt = tuning_prompt.TuningPrompt(store, self.validate_and_send, self._command_line.open)
         self.prompts = {
             ":": self._command_line.handle_key,
-            "cut": self._handle_partition_key,
+            "partition": self._handle_partition_key,
             "pause": self._pause_prompt.handle_key,
             tuning_prompt.TUNE_COMMAND: self._tuning_prompt.handle_key,
             **dict.fromkeys(MENUS, self._handle_menu_key),
@@ -109,7 +106,7 @@ class LabController(Controller):
         }
         is_replay = hasattr(context.session, "seek")
         self.playback = PlaybackController(store, cast("Playback", context.session)) if is_replay else None
-        store.listen_to_events(self._watch_recording)
+        store.listen_to_events(self._clear_badge_when_recording_stops)
 
     @property
     def _state(self) -> LabState:
@@ -126,6 +123,7 @@ class LabController(Controller):
     # ---- actions ----------------------------------------------------------------------------------------------------
 
     def do(self, action: Action, key: str = "") -> None:
+        """Run a key binding: control the replay, switch screens, send a command or change a display option."""
         if action.role == "replay":
             assert self.playback is not None, "replay keys exist only in a replay"
             self.playback.do(action.name)
@@ -146,7 +144,7 @@ class LabController(Controller):
     def _open_inspector(self) -> None:
         ui = self._store.ui
         if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
-            self.playback.seek_to_line(ui.of(LabState).line[0])
+            self.playback.seek_to_line(ui.of(LabState).selected_group_id[0])
         else:
             self._dashboard.open("inspect")
 
@@ -156,8 +154,8 @@ class LabController(Controller):
         view = self._store.view
         target_list = ",".join(target_nodes(view, ui))
         match action.name:
-            case "cut":
-                self._propose_partition()
+            case "create-partition":
+                self._preview_partition()
             case "pause":
                 self._pause_prompt.open(target_list)
             case menu if menu in MENUS:
@@ -178,7 +176,7 @@ class LabController(Controller):
             case "tune" if view.tuning is not None:
                 self._tuning_prompt.open(view.tuning)
             case "arm":
-                self._toggle_armed()
+                self._toggle_fault_keys()
             case "workload":
                 running = view.ops is not None and view.ops.rate > 0
                 self.validate_and_send(f"workload {'off' if running else 'on'}")
@@ -187,8 +185,7 @@ class LabController(Controller):
             case _:
                 self.validate_and_send(action.command.format(T=target_list))
 
-    def _toggle_armed(self) -> None:
-        """Enable or disable the keys that inject faults."""
+    def _toggle_fault_keys(self) -> None:
         self._store.dispatch(r.FlagToggled("armed"))
         self._dashboard.show_toast(
             "armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm"
@@ -204,7 +201,9 @@ class LabController(Controller):
         elif fault_ids:
             index = fault_ids.index(self._selected_fault_id()) + by
             self._store.dispatch(
-                r.StateChanged(replace(self._state, fault=fault_ids[min(max(0, index), len(fault_ids) - 1)]))
+                r.StateChanged(
+                    replace(self._state, selected_fault_id=fault_ids[min(max(0, index), len(fault_ids) - 1)])
+                )
             )
         else:
             self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
@@ -226,11 +225,11 @@ class LabController(Controller):
         if observer_offset:
             others = [node for node in nodes if node != peer]
             observer = others[(others.index(pair.observer) + observer_offset) % len(others)]
-        self._store.dispatch(r.StateChanged(replace(self._state, cursor=peer, observer_node=observer)))
+        self._store.dispatch(r.StateChanged(replace(self._state, selected_node=peer, observer_node=observer)))
 
     def _cycle_chart_span(self) -> None:
-        index = (self._state.chart_span + 1) % len(CHART_SPANS_S)
-        self._store.dispatch(r.StateChanged(replace(self._state, chart_span=index)))
+        index = (self._state.chart_span_index + 1) % len(CHART_SPANS_S)
+        self._store.dispatch(r.StateChanged(replace(self._state, chart_span_index=index)))
 
     def scroll(self, lines: int) -> None:
         """Scroll back by `lines`, or forward if `lines` is negative."""
@@ -241,11 +240,11 @@ class LabController(Controller):
 
     def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
-        self._store.dispatch(LogLineSelected(key_after_move(filtered_groups(self._store.view, ui), ui, offset)))
+        self._store.dispatch(LogGroupSelected(group_id_after_move(filtered_groups(self._store.view, ui), ui, offset)))
 
     def _selected_fault_id(self) -> int:
         fault_ids = self._fault_ids_in_order()
-        return self._state.fault if self._state.fault in fault_ids else fault_ids[0]
+        return self._state.selected_fault_id if self._state.selected_fault_id in fault_ids else fault_ids[0]
 
     def _nodes_in_order(self) -> tuple[NodeId, ...]:
         return tuple(nodes_in_display_order(self._store.view, self._store.ui))
@@ -262,9 +261,9 @@ class LabController(Controller):
     def back(self) -> bool:
         """Handle the escape key by unmarking all nodes. Return whether the key was handled."""
         # Escape first exits zoom and clears the filter. The shell handles both.
-        if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
+        if self._store.ui.zoom or self._store.ui.filter or not self._state.marked_nodes:
             return False
-        self._store.dispatch(r.StateChanged(replace(self._state, marked=())))
+        self._store.dispatch(r.StateChanged(replace(self._state, marked_nodes=())))
         return True
 
     def click(self, click: Click) -> None:
@@ -272,16 +271,19 @@ class LabController(Controller):
         if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
             if click.pane == "peers":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
-            self._store.dispatch(r.StateChanged(replace(self._state, cursor=node)))
+            self._store.dispatch(r.StateChanged(replace(self._state, selected_node=node)))
             if click.click_count == 2:
                 self._open_inspector()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Return `ui` updated for the current cluster: its selected nodes, undo description and tuning prompt."""
         view = self._store.view
         if ui.prompt is not None and ui.prompt.kind == tuning_prompt.TUNE_COMMAND and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
             ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
-        return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.client_name))
+        return drop_missing_nodes(ui, view).changed(
+            LabState, undo_description=describe_undo(view, self._store.client_name)
+        )
 
     # ---- text for the shell -----------------------------------------------------------------------------------------
 
@@ -291,7 +293,7 @@ class LabController(Controller):
         return format_selected_row(self._dashboard.focused_pane(), self._store.view, self._store.ui)
 
     def pane_text(self, lines: int) -> str:
-        """Return the visible events in full, even those that the pane truncates."""
+        """Return the text to copy from the EVENTS pane: up to `lines` events, without truncation."""
         from tui.modes.lab.copy_text import format_events
 
         return (
@@ -319,22 +321,25 @@ class LabController(Controller):
         )
         return QuitNotice(sentence, keep)
 
-    # ---- recordings -------------------------------------------------------------------------------------------------
+    # ---- replay -----------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
+        """In a replay, start polling the playback position."""
         if self.playback is not None:
-            self._dashboard.set_interval(PLAYBACK_PERIOD_S, self._follow_playback)
+            self._dashboard.set_interval(PLAYBACK_PERIOD_S, self._repaint_if_replay_advanced)
 
     def position(self) -> Position | None:
+        """Return the playback position, or None for a live lab."""
         return self.playback.position if self.playback is not None else None
 
-    def _follow_playback(self) -> None:
-        """Repaint if the replay's position or its search has advanced. Both can advance while no event arrives."""
+    def _repaint_if_replay_advanced(self) -> None:
+        """Poll the playback position and its search, which can both advance while no event arrives."""
         if self.playback is not None and self.playback.poll():
             self._dashboard.request_frame()
 
-    def _watch_recording(self, batch: tuple[Event, ...]) -> None:
-        """Remove the recording badge when the recording stops."""
+    # ---- recording badge --------------------------------------------------------------------------------------------
+
+    def _clear_badge_when_recording_stops(self, batch: tuple[Event, ...]) -> None:
         if self._state.recording and any(
             isinstance(event, CommandDone) and event.outcome is CommandOutcome.RECORDING_STOPPED for event in batch
         ):
@@ -369,7 +374,7 @@ class LabController(Controller):
 
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
-    def _propose_partition(self) -> None:
+    def _preview_partition(self) -> None:
         """Open the prompt that previews a partition and asks the user to confirm it."""
         try:
             text = build_partition_command(self._store.ui, self._roster)
@@ -377,7 +382,9 @@ class LabController(Controller):
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
-        self._store.dispatch(r.PromptOpened(Prompt("cut", f"{text}   enter apply · e edit · esc cancel", text, sides)))
+        self._store.dispatch(
+            r.PromptOpened(Prompt("partition", f"{text}   enter apply · e edit · esc cancel", text, sides))
+        )
 
     def _handle_partition_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "enter":
@@ -401,7 +408,7 @@ class LabController(Controller):
         """Return the cluster commands that complete `text`. A read-only client gets none."""
         return complete(text, self._roster, self._dialect) if not self._store.ui.observer else []
 
-    def explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+    def usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
@@ -416,63 +423,12 @@ class LabController(Controller):
             return lines
         lines += hints(f"{verb.usage} — {verb.help}")
         try:
-            sentence = _predict_consequence(parse(text, dialect), roster, dialect)
+            sentence = predict_consequence(parse(text, dialect), roster, dialect)
             if sentence:
                 return (PreviewLine(sentence, "warning"), *lines)
             return (*preview_command(text, roster, dialect), *lines)
         except UsageError as error:
             return (*lines, PreviewLine(str(error), "warning")) if " " in text.strip() else lines
-
-
-class ValidatedCommand(NamedTuple):
-    """A valid command, and the confirmation that it needs.
-
-    Attributes:
-        danger: How much damage it can do: "none", "reversible", "residue" (in-memory state is lost) or "data" (stored
-            data is lost).
-        consequence: The warning that the user must confirm, or "" if no confirmation is needed.
-        confirmation_text: The text that the user must type to confirm, or "" if no typing is needed.
-    """
-
-    text: str
-    danger: str
-    consequence: str = ""
-    confirmation_text: str = ""
-
-
-def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> ValidatedCommand:
-    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
-    command = parse(text, dialect)
-    # The commands for single messages are not in the table. Like link faults, they need an armed keyboard.
-    danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"
-    sentence = _predict_consequence(command, roster, dialect)
-    if sentence is None:
-        return ValidatedCommand(text, danger)
-    # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
-    resolved = command if command.has_random_target else command.resolved(roster)
-    return ValidatedCommand(
-        text if resolved == command else display_command(resolved.canonical()),
-        danger,
-        sentence,
-        _confirmation_text(resolved),
-    )
-
-
-def _predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> str | None:
-    """Return the warning that the user must confirm, if any."""
-    if not dialect.is_own:
-        return consequence(command, roster)
-    # For user-supplied nodes, the quorum is unknown, so there is no warning about losing it.
-    resolved = command.resolved(roster)
-    if isinstance(resolved, Wipe):
-        nodes = "a randomly chosen node" if command.has_random_target else ", ".join(resolved.targets)
-        return f"Erases the data directory of {nodes}. This cannot be undone."
-    return None
-
-
-def _confirmation_text(command: Command) -> str:
-    """Return the text that confirms a command: the node names for a wipe, otherwise ""."""
-    return ",".join(command.targets) if isinstance(command, Wipe) else ""
 
 
 def _is_debugger_query(text: str) -> bool:

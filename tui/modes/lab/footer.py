@@ -9,7 +9,7 @@ from tui.state import UiState
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
-        "cut": 1,
+        "create-partition": 1,
         "isolate": 5,
         "pause": 2,
         "crash": 2,

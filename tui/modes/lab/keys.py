@@ -1,6 +1,6 @@
-"""Declares the keys of the lab mode, each as an `Action` with its label, help text and command.
+"""Declares the keys of the lab screens, each as an `Action` with its label, help text and command.
 
-A *scope* is a set of keys that are active together. A *group* is a section of the help screen.
+A *scope* is a named set of actions that are active together.
 """
 
 from __future__ import annotations
@@ -9,19 +9,23 @@ from tui.modes.lab.replay_keys import REPLAY_ACTIONS
 from tui.shell.action import Action
 from tui.shell.keys import SHELL_SCOPES
 
-# The help heading of each action group.
-TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", "steer": "Control the lab"}
-# The "cluster" scope has the keys that need no selected node. It is separate from the "lab" scope so that the timeline
-# tab can offer these keys too.
-SCOPES = SHELL_SCOPES | {"lab", "cluster"}
-# The "detector" scope has the keys that exist only on the Phi screen.
-DETECTOR_SCOPES = SCOPES | {"detector"}
+# The help screen lists the actions by `Action.group`, under these headings.
+HELP_HEADING_BY_GROUP = {
+    "recording": "Replay",
+    "break": "Inject faults",
+    "repair": "Recover",
+    "steer": "Control the lab",
+}
+# The scopes of every lab screen. The "lab-and-timeline" keys need no selected node, so the timeline tab has them too.
+LAB_SCREEN_SCOPES = SHELL_SCOPES | {"lab", "lab-and-timeline"}
+# The failure detector screen has additional keys for its chart.
+DETECTOR_SCREEN_SCOPES = LAB_SCREEN_SCOPES | {"detector"}
 
 # In a command template (`command`), {T} stands for the target nodes.
 ACTIONS: tuple[Action, ...] = (
     Action(
-        name="cut",
-        scope="cluster",
+        name="create-partition",
+        scope="lab-and-timeline",
         keys=("p",),
         key_label="p",
         group="break",
@@ -128,7 +132,7 @@ ACTIONS: tuple[Action, ...] = (
     ),
     Action(
         name="heal-all",
-        scope="cluster",
+        scope="lab-and-timeline",
         keys=("H", "shift+h"),
         key_label="H",
         group="repair",
@@ -140,7 +144,7 @@ ACTIONS: tuple[Action, ...] = (
     ),
     Action(
         name="undo",
-        scope="cluster",
+        scope="lab-and-timeline",
         keys=("u",),
         key_label="u",
         group="repair",
@@ -223,7 +227,7 @@ ACTIONS: tuple[Action, ...] = (
     ),
     Action(
         name="freeze",
-        scope="cluster",
+        scope="lab-and-timeline",
         keys=("f",),
         key_label="f",
         group="steer",

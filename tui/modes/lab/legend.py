@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
-from tui.modes.lab.panes.gossip import lag
+from tui.modes.lab.panes.gossip import lag, lag_table
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
@@ -32,11 +32,11 @@ FAULT_MEANINGS = {
     "disk": "disk fault",
 }
 _LAG_MEANINGS = {
-    lag.OLD_KEYS: "observer has outdated data",
-    lag.OLD_GENERATION: "observer has not seen a restart",
-    lag.NEVER_SEEN: "unknown to this observer",
-    lag.NO_DATA: "no report from this observer",
-    lag.SELF: "the node itself",
+    lag_table.OLD_KEYS: "observer has outdated data",
+    lag_table.OLD_GENERATION: "observer has not seen a restart",
+    lag_table.NEVER_SEEN: "unknown to this observer",
+    lag_table.NO_DATA: "no report from this observer",
+    lag_table.SELF: "the node itself",
 }
 _NODES_HEADING = "Nodes (symbol, state letter)"
 _NODE_SYMBOLS = [

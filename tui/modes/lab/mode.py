@@ -28,7 +28,7 @@ class LabMode(Mode["LabController"]):
     }
     overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
     # The IDs of the panes that change on every frame.
-    animated_panes = frozenset({"metrics", "ribbon", "phichart"})
+    animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"phi", "lag", "beliefs", "bands"})
     panes = {
@@ -50,15 +50,15 @@ class LabMode(Mode["LabController"]):
         "topology": "tui.modes.lab.panes.live.topology",
         "narrator": "tui.modes.lab.panes.narrator",
         "pulse": "tui.modes.lab.panes.summary_bar",
-        "lanes": "tui.modes.lab.panes.raft.logs",
+        "raft_logs": "tui.modes.lab.panes.raft.logs",
         "progress": "tui.modes.lab.panes.raft.progress",
-        "ribbon": "tui.modes.lab.panes.raft.leader_timeline",
+        "leaders": "tui.modes.lab.panes.raft.leader_timeline",
         "title": "tui.modes.lab.panes.title",
         "why": "tui.modes.lab.panes.why",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS
-    topics = keys.TOPICS
+    topics = keys.HELP_HEADING_BY_GROUP
 
     def create_controller(self, context: Context) -> LabController:
         from tui.modes.lab.controller import LabController
@@ -66,7 +66,7 @@ class LabMode(Mode["LabController"]):
         return LabController(context)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
-        return keys.DETECTOR_SCOPES if ui.screen == "detector" else keys.SCOPES
+        return keys.DETECTOR_SCREEN_SCOPES if ui.screen == "detector" else keys.LAB_SCREEN_SCOPES
 
     def footer(self, ui: UiState) -> Footer:
         return build_footer(ui)

@@ -12,7 +12,7 @@ from cluster.commands import BY_NAME, display_command
 from cluster.commands.model import Tune
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.view import ClusterView, FaultView
-from tui.modes.lab.state import LabState
+from tui.modes.lab.state import GroupId, LabState
 from tui.shell.reducer import ModeChange
 from tui.state import StatusText, UiState
 
@@ -29,9 +29,9 @@ class CursorMoved(ModeChange, frozen=True):
     def apply(self, ui: UiState) -> UiState:
         if not self.nodes:
             return ui
-        cursor = ui.of(LabState).cursor
+        cursor = ui.of(LabState).selected_node
         index = self.nodes.index(cursor) + self.offset if cursor in self.nodes else 0
-        return ui.changed(LabState, cursor=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
+        return ui.changed(LabState, selected_node=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
 
 
 class NodeMarkToggled(ModeChange, frozen=True):
@@ -39,9 +39,11 @@ class NodeMarkToggled(ModeChange, frozen=True):
 
     def apply(self, ui: UiState) -> UiState:
         state = ui.of(LabState)
-        if state.cursor in state.marked:
-            return ui.changed(LabState, marked=tuple(node for node in state.marked if node != state.cursor))
-        return ui.changed(LabState, marked=(*state.marked, state.cursor))
+        if state.selected_node in state.marked_nodes:
+            return ui.changed(
+                LabState, marked_nodes=tuple(node for node in state.marked_nodes if node != state.selected_node)
+            )
+        return ui.changed(LabState, marked_nodes=(*state.marked_nodes, state.selected_node))
 
 
 class OptionCycled(ModeChange, frozen=True):
@@ -56,15 +58,15 @@ class OptionCycled(ModeChange, frozen=True):
         return ui.changed(LabState, **{self.option: next_value})
 
 
-class LogLineSelected(ModeChange, frozen=True):
-    """Selects a log line, or follows the newest line again if `line_key` is None."""
+class LogGroupSelected(ModeChange, frozen=True):
+    """Selects an entry of the event log, or follows new events again if `group_id` is None."""
 
-    line_key: tuple[int, int] | None
+    group_id: GroupId | None
 
     def apply(self, ui: UiState) -> UiState:
-        if self.line_key is None:
+        if self.group_id is None:
             return replace(ui, follow=True)
-        return replace(ui, follow=False).changed(LabState, line=self.line_key)
+        return replace(ui, follow=False).changed(LabState, selected_group_id=self.group_id)
 
 
 class RumourSelected(ModeChange, frozen=True):
@@ -74,18 +76,18 @@ class RumourSelected(ModeChange, frozen=True):
     rumour_count: int
 
     def apply(self, ui: UiState) -> UiState:
-        rumour = ui.of(LabState).rumour + self.offset
-        return ui.changed(LabState, rumour=min(max(0, rumour), max(0, self.rumour_count - 1)))
+        rumour = ui.of(LabState).rumour_index + self.offset
+        return ui.changed(LabState, rumour_index=min(max(0, rumour), max(0, self.rumour_count - 1)))
 
 
 def drop_missing_nodes(ui: UiState, view: ClusterView) -> UiState:
     """Move the cursor off a node that has left the cluster, and drop the marks of such nodes."""
     nodes = view.nodes
     state = ui.of(LabState)
-    if nodes and state.cursor not in nodes:
-        ui = ui.changed(LabState, cursor=sorted_by_number(nodes)[0])
-    if any(node not in nodes for node in state.marked):
-        ui = ui.changed(LabState, marked=tuple(node for node in state.marked if node in nodes))
+    if nodes and state.selected_node not in nodes:
+        ui = ui.changed(LabState, selected_node=sorted_by_number(nodes)[0])
+    if any(node not in nodes for node in state.marked_nodes):
+        ui = ui.changed(LabState, marked_nodes=tuple(node for node in state.marked_nodes if node in nodes))
     return ui
 
 

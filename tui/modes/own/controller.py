@@ -1,4 +1,4 @@
-"""Handles the dashboard's keys when the cluster consists of a user's own nodes instead of faultline's built-in ones.
+"""Handles the dashboard's keys in `faultline own`, where the nodes are the user's programs.
 
 The base class, `LabController`, handles typed commands and most keys of the Live and Faults screens. This module adds
 two scrollable panes (a node's stderr and the checker's results), and a key that ends the run with the final checks.
@@ -17,7 +17,7 @@ from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.state import LabState
 from tui.modes.own.panes import checker, inspector, links, stderr
-from tui.modes.own.state import OwnState
+from tui.modes.own.state import ScrollState
 from tui.modes.own.view import describe_verdict
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -38,7 +38,7 @@ class OwnController(LabController):
         super().__init__(context)
         store = context.store
         if store.view.nodes:
-            store.dispatch(r.StateChanged(replace(self._state, cursor=sorted_by_number(store.view.nodes)[0])))
+            store.dispatch(r.StateChanged(replace(self._state, selected_node=sorted_by_number(store.view.nodes)[0])))
         if self.playback is None:
             store.listen_to_events(self._quit_on_failure)
 
@@ -60,6 +60,7 @@ class OwnController(LabController):
             self._dashboard.request_quit()
 
     def do(self, action: Action, key: str = "") -> None:
+        """Run a key binding. The final-check key asks for confirmation, because it ends the run."""
         if action.name != "final-check":
             super().do(action, key)
         elif self._store.view.traffic.phase == RUNNING:
@@ -70,12 +71,14 @@ class OwnController(LabController):
     # ---- scrolling --------------------------------------------------------------------------------------------------
 
     def move(self, by: int) -> None:
+        """Move the selection down by `by` rows. The STDERR and CHECKER panes have no selection, and scroll instead."""
         if self._dashboard.focused_pane() in ("stderr", "checker"):
             self.scroll(-by)
         else:
             super().move(by)
 
     def scroll(self, lines: int) -> None:
+        """Scroll the focused pane up by `lines`."""
         match self._dashboard.focused_pane():
             case "stderr":
                 self._scroll_stderr(lines)
@@ -84,28 +87,30 @@ class OwnController(LabController):
             case _:
                 super().scroll(lines)
 
-    def _scroll_stderr(self, offset: int) -> None:
+    def _scroll_stderr(self, lines_up: int) -> None:
         ui = self._store.ui
         lines = stderr.matching_lines(self._store.view, ui)
-        scroll = max(0, min(ui.of(OwnState).stderr_scroll + offset, len(lines) - 1))
-        self._set_state(stderr_scroll=scroll, stderr_until_us=lines[-1].at_us if scroll else 0)
+        scroll = max(0, min(ui.of(ScrollState).stderr_scroll + lines_up, len(lines) - 1))
+        self._set_scroll_state(stderr_scroll=scroll, stderr_until_us=lines[-1].at_us if scroll else 0)
 
-    def _scroll_checker(self, offset: int) -> None:
+    def _scroll_checker(self, lines_up: int) -> None:
         for pane in self._dashboard.row_panes("checker"):
             hidden = len(checker.all_rows(self._store.view, pane.content_width)) - pane.content_height
-            self._set_state(checker_scroll=max(0, min(self._store.ui.of(OwnState).checker_scroll - offset, hidden)))
+            self._set_scroll_state(
+                checker_scroll=max(0, min(self._store.ui.of(ScrollState).checker_scroll - lines_up, hidden))
+            )
 
-    def _set_state(self, **fields: int) -> None:
-        self._store.dispatch(r.StateChanged(replace(self._store.ui.of(OwnState), **fields)))
+    def _set_scroll_state(self, **fields: int) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._store.ui.of(ScrollState), **fields)))
 
     def jump_to_newest(self) -> None:
         super().jump_to_newest()
-        self._set_state(stderr_scroll=0, stderr_until_us=0)
+        self._set_scroll_state(stderr_scroll=0, stderr_until_us=0)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Follow the newest stderr line again when another node or filter is selected."""
-        if (before.of(LabState).cursor, before.filter) != (ui.of(LabState).cursor, ui.filter):
-            ui = ui.changed(OwnState, stderr_scroll=0, stderr_until_us=0)
+        """Return `ui` with the STDERR pane scrolled to its end if the selected node or the filter has changed."""
+        if (before.of(LabState).selected_node, before.filter) != (ui.of(LabState).selected_node, ui.filter):
+            ui = ui.changed(ScrollState, stderr_scroll=0, stderr_until_us=0)
         return super().reconcile(before, ui)
 
     # ---- clipboard, title and quit ----------------------------------------------------------------------------------
@@ -120,6 +125,7 @@ class OwnController(LabController):
         return super().row_text()
 
     def pane_text(self, lines: int) -> str:
+        """Return the text to copy from the focused pane. For STDERR, this is the last `lines` visible lines in full."""
         if self._dashboard.focused_pane() != "stderr":
             return super().pane_text(lines)
         return "\n".join(line.text for line in stderr.visible_lines(self._store.view, self._store.ui)[-lines:])
@@ -129,11 +135,11 @@ class OwnController(LabController):
         view = self._store.view
         if view.lab is None:
             return APP_NAME
-        status = describe_verdict(view)[0].lower() or ("frozen" if view.frozen else view.traffic.phase)
+        status = describe_verdict(view).label.lower() or ("frozen" if view.frozen else view.traffic.phase)
         return f"{APP_NAME}: {view.lab.workload or 'servers'}, {status}"
 
     def quit_notice(self) -> QuitNotice:
-        """Return the warning to confirm before quitting. There is none unless the run is still in progress."""
+        """Return the warning to confirm before quitting. Once the run has ended, it is empty and nothing is asked."""
         if self._store.view.traffic.phase not in (RUNNING, FINISHING):
             return QuitNotice()
         notice = super().quit_notice()

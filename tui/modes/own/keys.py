@@ -18,7 +18,7 @@ from tui.state import UiState
 
 # The names of the built-in lab's actions that also apply to user-supplied nodes.
 _SHARED_ACTION_NAMES = (
-    *("cut", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
+    *("create-partition", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
     *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
     *("command", "look-command"),
 )
@@ -33,7 +33,7 @@ _DESCRIPTIONS = {
 }
 # The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
-    {"cut": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
+    {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
@@ -52,7 +52,7 @@ ACTIONS = (
     ),
     Action(
         name="final-check",
-        scope="cluster",
+        scope="lab-and-timeline",
         keys=("C", "shift+c"),
         key_label="C",
         group="steer",

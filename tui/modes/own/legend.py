@@ -52,7 +52,7 @@ _LAB_LEGENDS: dict[str, Legend] = {
 }
 TIMELINE_LEGEND: Legend = {
     "Messages": [
-        *(symbol for symbol in LEGENDS["time"]["Messages"] if symbol.glyph != "┄‖"),
+        *(symbol for symbol in LEGENDS["timeline"]["Messages"] if symbol.glyph != "┄‖"),
         Symbol("┄‖", "warn", "message that is held, or in flight while frozen"),
         Symbol("+3", "warn", "more messages queued on this link (← → to select)"),
     ],

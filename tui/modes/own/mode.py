@@ -20,7 +20,7 @@ from tui.state import UiState
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
-    from tui.modes.debugger.controller import DebuggedRun
+    from tui.modes.debugger.target import DebugTarget
     from tui.modes.own.controller import OwnController
     from tui.modes.own.timeline.controller import OwnTimelineController
 
@@ -62,26 +62,26 @@ class OwnTimelineMode(DebuggerMode):
     """The message timeline of user-supplied nodes.
 
     It shows the messages of `run`. If `run` is None, it shows those of the lab or recording that the dashboard is
-    attached to. `write` saves exported files.
+    attached to. `save_export` saves exported files.
     """
 
     panes = {
         **DebuggerMode.panes,
         "message": "tui.modes.own.timeline.panes.message",
-        "time_sentence": "tui.modes.own.timeline.panes.narrator",
-        "time_state": "tui.modes.own.timeline.panes.summary",
+        "debugger_narrator": "tui.modes.own.timeline.panes.narrator",
+        "debugger_summary": "tui.modes.own.timeline.panes.summary",
     }
     actions = timeline_keys.ACTIONS
-    topics = timeline_keys.TOPICS
+    topics = timeline_keys.HELP_HEADING_BY_GROUP
 
-    def __init__(self, run: DebuggedRun | None = None, write: WriteFile | None = None) -> None:
+    def __init__(self, run: DebugTarget | None = None, save_export: WriteFile | None = None) -> None:
         super().__init__(run)
-        self._write = write
+        self._save_export = save_export
 
     def create_controller(self, context: Context) -> OwnTimelineController:
         from tui.modes.own.timeline.controller import OwnTimelineController
 
-        return OwnTimelineController(context, self._run, self._write)
+        return OwnTimelineController(context, self._run, self._save_export)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
         return timeline_keys.scopes(ui)

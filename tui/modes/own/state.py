@@ -1,4 +1,4 @@
-"""The UI state that the screens for user-supplied nodes add to `LabState` and `DebuggerState`."""
+"""The UI state of the screens for user-supplied nodes (`faultline own`)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from cluster.core.types import Micros
 from tui.state import ModeState
 
 
-class OwnState(ModeState, frozen=True):
+class ScrollState(ModeState, frozen=True):
     """The scroll positions of the Live screen.
 
     Attributes:
@@ -22,10 +22,11 @@ class OwnState(ModeState, frozen=True):
 
 
 class InterceptionState(ModeState, frozen=True):
-    """The timeline's state.
+    """Whether the timeline's interception keys, which deliver, drop or edit a message, apply to the selection.
 
-    `is_waiting_selected` is true if the selected message is held, or is in flight while the lab is frozen. The keys
-    that deliver, drop or edit a message apply only then.
+    Attributes:
+        selects_pending_message: True if the selected message has not been delivered yet, because the user has held it
+            back or frozen the lab.
     """
 
-    is_waiting_selected: bool = False
+    selects_pending_message: bool = False

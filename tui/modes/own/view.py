@@ -1,6 +1,8 @@
-"""Derives the state of user-supplied nodes and the verdict of their run from the cluster view."""
+"""Derives each node's role and the run's verdict from the cluster view, for the user's programs in `faultline own`."""
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
@@ -9,26 +11,33 @@ from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 
-_PROCESS_STATES = {"down": "dead", "paused": "paused", "starting": "starting"}
+_DISPLAY_STATE_BY_PROCESS_STATE = {"down": "dead", "paused": "paused", "starting": "starting"}
+
+
+class VerdictText(NamedTuple):
+    """A verdict for display. `label`, such as "PASS", is "" until a check fails or the final checks end."""
+
+    label: str
+    reason: str
+    style: str
 
 
 def find_leader(view: ClusterView) -> NodeId | None:
-    """Return the leader as inferred from the nodes' messages, or None.
-
-    The leader must be running, unless the whole lab is frozen. A freeze pauses all processes without ending a term.
-    """
+    """Return the leader as inferred from the nodes' messages, or None. A paused or crashed node does not count."""
     if not view.frozen:
         return find_running_leader(view)
+    # A freeze pauses every process, but the node that led before it still counts as the leader.
     return next((term.node for term in reversed(view.leader_terms) if not term.ended_us), None)
 
 
-def node_state(view: ClusterView, node: NodeId) -> str:
-    """Return a key of `node_glyphs.NODE_GLYPHS`. A running node that is not known to lead is a "follower"."""
+def display_state(view: ClusterView, node: NodeId) -> str:
+    """Return how to show a node: "dead", "paused", "starting", "leader", "stale" (a deposed leader) or "follower"."""
     process = view.nodes[node].process
-    if process in _PROCESS_STATES and not (process == "paused" and view.frozen):
-        return _PROCESS_STATES[process]
+    if process in _DISPLAY_STATE_BY_PROCESS_STATE and not (process == "paused" and view.frozen):
+        return _DISPLAY_STATE_BY_PROCESS_STATE[process]
     if node == find_leader(view):
         return "leader"
+    # A running node that is not known to lead is shown as a follower.
     return "stale" if node in view.traffic.counts.stale_leaders else "follower"
 
 
@@ -46,16 +55,16 @@ def first_violation(view: ClusterView) -> CheckStatusChanged | None:
     return next((check for check in view.checks.values() if check.state == "violated"), None)
 
 
-def describe_verdict(view: ClusterView) -> tuple[str, str, str]:
-    """Return the verdict, its reason and its style. The verdict is "" until a check fails or the final checks end."""
+def describe_verdict(view: ClusterView) -> VerdictText:
+    """Describe the result of the checks so far."""
     if (violation := first_violation(view)) is not None:
-        return "VIOLATION", f"{display_check(violation.check_name)}: {violation.evidence}", "bad"
+        return VerdictText("VIOLATION", f"{display_check(violation.check_name)}: {violation.evidence}", "bad")
     result = view.traffic.result
     if result is None:
-        return "", "no violation so far", "good"
+        return VerdictText("", "no violation so far", "good")
     if result.vacuous:
-        return "VACUOUS", result.vacuous, "warn"
+        return VerdictText("VACUOUS", result.vacuous, "warn")
     for check in view.checks.values():
         if check.state == "unknown":
-            return "UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn"
-    return "PASS", "all checks passed", "good"
+            return VerdictText("UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn")
+    return VerdictText("PASS", "all checks passed", "good")

@@ -15,8 +15,9 @@ from cluster.session.idle import IdleSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
-from tui.modes.debugger.controller import COMMAND_TASK_NAME, DebuggedRun
+from tui.modes.debugger.controller import COMMAND_TASK_NAME
 from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.debugger.target import DebugTarget
 from tui.modes.drill.console_context import Drill
 from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents.mode import IncidentsMode
@@ -46,7 +47,7 @@ async def capture_dashboard(
     session: Session | None = None,
     incidents: IncidentView | None = None,
     drill: Drill | None = None,
-    debugged: DebuggedRun | None = None,
+    debugged: DebugTarget | None = None,
     title: str = "faultline",
 ) -> Screenshot:
     """Capture the dashboard showing `view` at `size` cells, after pressing `keys`.

@@ -25,7 +25,7 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="time", has_lab=False),
+        ui_state(screen="timeline", has_lab=False),
         dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
@@ -49,7 +49,7 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="time", has_lab=False),
+        ui_state(screen="timeline", has_lab=False),
         dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=size) as pilot:
@@ -60,11 +60,11 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
         while not app.store.get(DebugView).command:
             await pilot.pause()
         await painted(pilot)
-        assert "reasons" in visible(app)
-        assert "entry 21 (term 2) is committed at n1" in text_of(app, "reasons")
+        assert "debugger_why" in visible(app)
+        assert "entry 21 (term 2) is committed at n1" in text_of(app, "debugger_why")
         await pilot.press(*["down"] * len(app.store.get(DebugView).reasons))
         await painted(pilot)
-        assert "fault #1 began: partition" in text_of(app, "reasons")
+        assert "fault #1 began: partition" in text_of(app, "debugger_why")
 
 
 async def test_escape_cancels_slow_command() -> None:
@@ -73,7 +73,7 @@ async def test_escape_cancels_slow_command() -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="time", has_lab=False),
+        ui_state(screen="timeline", has_lab=False),
         dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(80, 24)) as pilot:
@@ -97,18 +97,18 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="time", has_lab=False),
+        ui_state(screen="timeline", has_lab=False),
         dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
-        assert visible(app) == {"diagram", "message", "reasons"}
+        assert visible(app) == {"diagram", "message", "debugger_why"}
         await pilot.press("v")
         await painted(pilot)
-        assert visible(app) == {"diagram", "other", "message", "reasons"}
+        assert visible(app) == {"diagram", "other_branch", "message", "debugger_why"}
         await pilot.resize_terminal(80, 24)
         await painted(pilot)
-        assert visible(app) == {"diagram", "other"}
+        assert visible(app) == {"diagram", "other_branch"}
         await pilot.press("v")
         await painted(pilot)
         assert visible(app) == {"diagram"}
@@ -121,13 +121,13 @@ async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="time", has_lab=False),
+        ui_state(screen="timeline", has_lab=False),
         dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert isinstance(app.screen, DebuggerScreen)
-        assert app.screen.title_suffix("reasons", app.store.get(DebugView), 58) == ()
+        assert app.screen.title_suffix("debugger_why", app.store.get(DebugView), 58) == ()
         await pilot.press("n")
         await painted(pilot)
-        assert any("enter" in text for text, _ in app.screen.title_suffix("reasons", app.store.get(DebugView), 58))
+        assert any("enter" in text for text, _ in app.screen.title_suffix("debugger_why", app.store.get(DebugView), 58))

@@ -31,7 +31,7 @@ class Driver:
 
     def __init__(self, run: DebugRun | None = None) -> None:
         self.run = run or new_debug_run()
-        self.store = Store(EMPTY, ui_state(screen="time", has_lab=False))
+        self.store = Store(EMPTY, ui_state(screen="timeline", has_lab=False))
         self.notices: list[str] = []
         self.expanded_folds: list[str] = []
         context = build_context(self.store, self, DebuggerMode(self.run))
@@ -219,7 +219,7 @@ def test_listed_causes_jump_to_their_steps(driver: Driver) -> None:
 def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> None:
     driver.press("colon")
     driver.type("why commit 21 of n1")
-    assert driver.focused_pane() == "reasons"
+    assert driver.focused_pane() == "debugger_why"
     answer = driver.store.get(DebugView).reasons
     assert answer[-1].text.startswith("fault #1 began")
     driver.press(*["down"] * (len(answer) - 1), "enter")
@@ -227,7 +227,10 @@ def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> Non
     driver.press("down", "c", "n")
     assert driver.store.get(DebugView).reasons is answer
     driver.press("w", "up")
-    assert (driver.focused_pane(), selection.debugger_state(driver.store.ui).reason) == ("reasons", len(answer) - 2)
+    assert (driver.focused_pane(), selection.debugger_state(driver.store.ui).why_index) == (
+        "debugger_why",
+        len(answer) - 2,
+    )
     driver.press("escape")
     assert (driver.focused_pane(), driver.store.get(DebugView).command) == ("diagram", "")
 
@@ -264,7 +267,7 @@ def test_switching_branch_clears_command_output(driver: Driver) -> None:
 def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
     driver.press("n", "w", "down", "down", "down", "escape", "d")
     assert driver.store.get(DebugView).current_name == "b"
-    assert selection.debugger_state(driver.store.ui).reason == 0
+    assert selection.debugger_state(driver.store.ui).why_index == 0
 
 
 @pytest.mark.parametrize(
@@ -346,7 +349,7 @@ def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
     lines = len(driver.store.get(DebugView).output_lines)
     assert lines > 2
     driver.press(*["down"] * 20, "up")
-    assert selection.debugger_state(driver.store.ui).reason == lines - 2
+    assert selection.debugger_state(driver.store.ui).why_index == lines - 2
 
 
 def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
@@ -365,14 +368,14 @@ def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
 def test_why_key_without_causes_shows_notice(driver: Driver) -> None:
     driver.press("w")
     assert "no earlier cause. Press ↓" in driver.notices[0]
-    assert driver.focused_pane() != "reasons"
+    assert driver.focused_pane() != "debugger_why"
     driver.press("n", "w")
-    assert driver.focused_pane() == "reasons"
+    assert driver.focused_pane() == "debugger_why"
 
 
 def test_enter_expands_fold_from_why_pane(driver: Driver) -> None:
     fold = next(place for place, row in enumerate(driver.store.get(DebugView).branch.rows) if row.kind == FOLD)
     driver.press(*["down"] * fold, "tab", "tab")
-    assert driver.focused_pane() == "reasons"
+    assert driver.focused_pane() == "debugger_why"
     driver.press("enter")
     assert driver.row.kind != FOLD

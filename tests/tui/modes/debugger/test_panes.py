@@ -30,7 +30,16 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.widgets.themes import THEMES, ThemeStyles
 
-PANES = ("diagram", "message", "reasons", "time_title", "time_state", "time_sentence", "time_line", "time_status")
+PANES = (
+    "diagram",
+    "message",
+    "debugger_why",
+    "debugger_title",
+    "debugger_summary",
+    "debugger_narrator",
+    "debugger_time_bar",
+    "debugger_status",
+)
 SIZES = ((118, 18), (40, 6), (1, 1), (80, 0))
 MORE_SIZES = ((200, 50), (78, 14), (60, 18), (7, 2))
 
@@ -59,7 +68,7 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
             opened = (view.branch.rows[-1].step,) if view.branch.rows and row == 10 else ()
             for ascii in (False, True):
                 ui = ui_state(
-                    DebuggerState(row=row, expanded_folds=opened, reason=3), screen="time", ascii=ascii, pane=3
+                    DebuggerState(row=row, expanded_folds=opened, why_index=3), screen="timeline", ascii=ascii, pane=3
                 )
                 for width, height in sizes:
                     rows = MODES.load_selector(name)(view, ui, width, height)
@@ -147,7 +156,7 @@ def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
 
 def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
     view = finished_debug_run(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
-    shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="time"), 78, 14))
+    shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="timeline"), 78, 14))
     assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
     assert any("▲ starts a pre-vote" in line for line in shown)
 
@@ -166,7 +175,7 @@ def test_narrator_reports_lost_vote_as_not_needed() -> None:
 def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> None:
     """n1 receives the second rejection after n3 receives its last vote, but the vote is drawn below it."""
     view = finished_debug_run(Setup(seed=4, steps=1_000)).view
-    ui = ui_state(selection.select_step(view.branch, DebuggerState(), 546), screen="time")
+    ui = ui_state(selection.select_step(view.branch, DebuggerState(), 546), screen="timeline")
     shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
     gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
     assert (gives_up[12], leads[12]) == ("●", "│")
@@ -190,10 +199,10 @@ def test_status_line_prefers_branch_command_to_search() -> None:
     asyncio.run(run.run_command("drop m906", 876))
     ui = ui_state(
         selection.select_step(run.view.branch, DebuggerState(), 877, 906),
-        screen="time",
+        screen="timeline",
         filter="RequestVote from n4",
     )
-    wide, narrow = (lines(MODES.load_selector("time_status")(run.view, ui, width, 1))[0] for width in (120, 70))
+    wide, narrow = (lines(MODES.load_selector("debugger_status")(run.view, ui, width, 1))[0] for width in (120, 70))
     assert "search RequestVote from n4" in wide
     assert "search" not in narrow
     assert narrow.endswith("b: drop m906")
@@ -201,11 +210,12 @@ def test_status_line_prefers_branch_command_to_search() -> None:
 
 def test_overflowing_output_lines_are_counted() -> None:
     view = replace(views()["cut"], command="show", output_lines=tuple(f"line {number}" for number in range(9)))
-    ui = ui_state(screen="time", pane=3)
-    shown = lines(MODES.load_selector("reasons")(view, ui, 40, 6))
+    ui = ui_state(screen="timeline", pane=3)
+    shown = lines(MODES.load_selector("debugger_why")(view, ui, 40, 6))
     assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
     assert (
-        lines(MODES.load_selector("reasons")(view, with_fields(ui, DebuggerState(reason=17)), 40, 6))[-1] == "▸line 8"
+        lines(MODES.load_selector("debugger_why")(view, with_fields(ui, DebuggerState(why_index=17)), 40, 6))[-1]
+        == "▸line 8"
     )
 
 
@@ -213,8 +223,8 @@ def test_commit_index_is_shown_with_its_term() -> None:
     view = views()["cut"]
     said = []
     for step in (860, 876, 900, 1010):
-        ui = ui_state(selection.select_step(view.branch, DebuggerState(), step), screen="time")
-        said.append(lines(MODES.load_selector("time_state")(view, ui, 80, 1))[0])
+        ui = ui_state(selection.select_step(view.branch, DebuggerState(), step), screen="timeline")
+        said.append(lines(MODES.load_selector("debugger_summary")(view, ui, 80, 1))[0])
     assert said == [
         " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
         " n1 is a stale leader of term 1 · committed up to entry 20 (term 1)",
@@ -225,7 +235,7 @@ def test_commit_index_is_shown_with_its_term() -> None:
 
 def test_causes_and_effects_are_marked() -> None:
     """The rows after the timeout are PreVote, its responses, RequestVote, the votes and the first AppendEntries."""
-    ui = ui_state(DebuggerState(row=6), screen="time")
+    ui = ui_state(DebuggerState(row=6), screen="timeline")
     rows = lines(MODES.load_selector("diagram")(views()["cut"], ui, 118, 20))
     assert "".join(line[8] for line in rows[3:9]) == "↑↑↑↑▸↓"
 
@@ -237,7 +247,7 @@ def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
     assert _names(view, DebuggerState(sort_by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
     (fault, over) = [place for place, row in enumerate(view.branch.rows) if row.kind == FAULT][-2:]
-    ui = ui_state(DebuggerState(row=fault, sort_by_side=True), screen="time")
+    ui = ui_state(DebuggerState(row=fault, sort_by_side=True), screen="timeline")
     rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.branch.rows) + 1))[1:]
     seam = rows[fault + 2].index("╎")
     seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
@@ -255,7 +265,7 @@ def test_large_cluster_shows_only_voters_by_default() -> None:
 
 def _names(view: DebugView, moment: DebuggerState) -> list[str]:
     """Return the node names in the diagram heading, from left to right."""
-    heading = lines(MODES.load_selector("diagram")(view, ui_state(moment, screen="time"), 118, 20))[0]
+    heading = lines(MODES.load_selector("diagram")(view, ui_state(moment, screen="timeline"), 118, 20))[0]
     return re.findall(r"n[0-9]+(?=[^0-9])", heading)
 
 
@@ -266,9 +276,9 @@ def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int
     won = asyncio.run(run.run_command("to leader", 0))
     assert won is not None
     asyncio.run(run.run_command(f"drop m{won.message}", won.step))
-    ui = ui_state(DebuggerState(row=place, is_comparing=True), screen="time")
+    ui = ui_state(DebuggerState(row=place, is_comparing=True), screen="timeline")
     left = lines(MODES.load_selector("diagram")(run.view, ui, 78, height))
-    right = lines(MODES.load_selector("other")(run.view, ui, 78, height + 1))
+    right = lines(MODES.load_selector("other_branch")(run.view, ui, 78, height + 1))
     assert left[1][:6] == right[1][:6]
     assert any("▸" in row for row in right)
 
@@ -280,13 +290,15 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     run.trace.events.insert(0, ExternalEvent(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
     branch = build_branch(run)
     view = DebugView(description="trace", branches=(branch,), current_name=branch.name)
-    (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
+    (shown,) = lines(
+        MODES.load_selector("debugger_summary")(view, ui_state(DebuggerState(row=0), screen="timeline"), 120, 1)
+    )
     assert "leader unknown" in shown
     assert "committed" not in shown
-    heading = lines(MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=0), screen="time"), 118, 20))[0]
+    heading = lines(MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=0), screen="timeline"), 118, 20))[0]
     assert re.findall(r"term (\S+)", heading) == ["?"] * 5
     heading = lines(
-        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(branch.rows)), screen="time"), 118, 20)
+        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(branch.rows)), screen="timeline"), 118, 20)
     )[0]
     assert re.findall(r"term (\S+)", heading) == ["2"] * 5
 
@@ -302,7 +314,7 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
     shown = [
         line
         for at in moments
-        for line in lines(MODES.load_selector("message")(view, ui_state(at, screen="time"), 118, 20))
+        for line in lines(MODES.load_selector("message")(view, ui_state(at, screen="timeline"), 118, 20))
     ]
     assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
 

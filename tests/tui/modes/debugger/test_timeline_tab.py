@@ -35,11 +35,11 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
-from tui.cli.dashboard import _collect_trace
-from tui.modes.debugger import lab_timeline, timeline_tab
+from tui.cli.lab_dashboard import _collect_trace
+from tui.modes.debugger import lab_timeline, polling_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import DebuggerScreen
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.panes.detector.pair import selected_pair
 
@@ -76,7 +76,7 @@ class TracedSession(FakeSession):
 
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lab_timeline, "REDRAW_INTERVAL_S", 0.01)
+    monkeypatch.setattr(polling_timeline, "REDRAW_INTERVAL_S", 0.01)
     monkeypatch.setattr(timeline_tab, "OBSERVER_WAIT_S", 0.5)
 
 
@@ -167,7 +167,7 @@ async def test_event_filter_is_not_carried_into_the_timeline_search() -> None:
 async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
     session = TracedSession(observer=True)
     async with dashboard(session=session) as (app, _, pilot):
-        app.keyboard.do("time")
+        app.keyboard.do("timeline")
         session.report(NOW_US, first_input=Tick())
         await until(
             pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.get(DebugView).branch.trace.turns
@@ -205,10 +205,14 @@ async def test_replay_without_messages_explains_how_to_record_them() -> None:
 
 
 async def test_standalone_debugger_has_no_tabs() -> None:
-    async with dashboard(ui_state(DebuggerState(source="living"), screen="time", has_lab=False)) as (app, _, pilot):
+    async with dashboard(ui_state(DebuggerState(source=RunSource.LIVE), screen="timeline", has_lab=False)) as (
+        app,
+        _,
+        pilot,
+    ):
         await pilot.press("1")
         await painted(pilot)
-        assert app.store.ui.screen == "time"
+        assert app.store.ui.screen == "timeline"
         assert "timeline]" not in text_of(app, "title")
 
 
@@ -230,7 +234,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
         answer = [reason.claim for reason in app.store.get(DebugView).reasons]
         assert (type(answer[0]), answer[0].node, answer[0].subject) == (PhiReading, observer, peer)
         assert session.submitted == ["messages on"]
-        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == timeline_tab.NEW_TRACE_NOTICE)
+        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == lab_timeline.NEW_TRACE_NOTICE)
 
 
 async def ask_why_after_a_suspicion(app, session, pilot):
@@ -246,7 +250,7 @@ async def ask_why_after_a_suspicion(app, session, pilot):
         session.hear(TraceBatch(node, body))
     session.emit(Heartbeat(live_reports.START_US + trace.turns[-1].at_us + SECOND, 0))
     await pilot.press("W")
-    await until(pilot, lambda: app.store.get(DebugView).reasons and app.focused_pane() == "reasons")
+    await until(pilot, lambda: app.store.get(DebugView).reasons and app.focused_pane() == "debugger_why")
     return [reason.claim for reason in app.store.get(DebugView).reasons]
 
 
@@ -268,11 +272,11 @@ async def test_discarded_suspicion_is_reported_as_too_old(monkeypatch):
     async with dashboard(session=session) as (app, _, pilot):
         answer = await ask_why_after_a_suspicion(app, session, pilot)
         assert not any(isinstance(claim, SuspicionStarted) for claim in answer)
-        assert selection.debugger_state(app.store.ui).notice == timeline_tab.TOO_OLD_NOTICE
+        assert selection.debugger_state(app.store.ui).notice == lab_timeline.TOO_OLD_NOTICE
 
 
 async def test_hidden_timeline_draws_its_backlog(monkeypatch):
-    monkeypatch.setattr(lab_timeline, "HIDDEN_LAG_STEPS", 1)
+    monkeypatch.setattr(polling_timeline, "HIDDEN_LAG_STEPS", 1)
     session = TracedSession()
     async with dashboard(session=session) as (app, _, pilot):
         _collect_trace(app)

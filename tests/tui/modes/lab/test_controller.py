@@ -207,14 +207,14 @@ def test_partition_is_previewed() -> None:
 
 def test_preview_includes_existing_partitions() -> None:
     view = Bench(split_brain()).store.view
-    bench = Bench(view, cursor="n1", marked=("n1", "n2"))
+    bench = Bench(view, selected_node="n1", marked_nodes=("n1", "n2"))
     bench.press("p")
     assert [line[:1] for line in bench.preview] == ["A", "B", "C"]
     assert "n3★ n5 n6 n7 n8  5 of 9 voters: quorum" in bench.preview[0] + bench.preview[1]
 
 
 def test_crashed_and_paused_nodes_do_not_count_for_quorum() -> None:
-    bench = Bench(no_leader(), marked=("n1",))
+    bench = Bench(no_leader(), marked_nodes=("n1",))
     bench.press("p")
     assert bench.preview[0] == "A  n2 n3 n4 n5  1 of 5 voters: no quorum, cannot commit"
 
@@ -235,7 +235,7 @@ def test_proposed_partition_can_be_edited() -> None:
 
 
 def test_partition_of_all_nodes_is_rejected() -> None:
-    dashboard = Bench(marked=("n1", "n2", "n3", "n4", "n5")).press("p")
+    dashboard = Bench(marked_nodes=("n1", "n2", "n3", "n4", "n5")).press("p")
     assert dashboard.sent == []
     assert dashboard.said == ["'rest' is empty: every node is already named"]
 
@@ -244,7 +244,7 @@ def test_partition_of_all_nodes_is_rejected() -> None:
 
 
 def test_quorum_loss_needs_confirmation() -> None:
-    dashboard = Bench(marked=("n1", "n2", "n3")).press("x")
+    dashboard = Bench(marked_nodes=("n1", "n2", "n3")).press("x")
     assert dashboard.sent == []
     ((text, sentence, typed),) = dashboard.confirmed
     assert (text, typed) == ("crash n1,n2,n3", "")
@@ -318,11 +318,11 @@ def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
 
 
 def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:
-    bench = Bench(cursor="n3")
+    bench = Bench(selected_node="n3")
     bench.press("k")
     assert bench.store.ui.prompt is not None
     bench.press("k")
-    assert (bench.store.ui.prompt, bench.store.ui.of(LabState).cursor) == (None, "n2")
+    assert (bench.store.ui.prompt, bench.store.ui.of(LabState).selected_node) == (None, "n2")
 
 
 def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:

@@ -17,7 +17,7 @@ from tui.modes.registry import load_own_modes
 from tui.state import UiState
 from tui.widgets.drawing.spans import width_of
 
-UI = UiState().updated(LabState(cursor="n0"))
+UI = UiState().updated(LabState(selected_node="n0"))
 
 
 def link(source, target, *, dropped_per_s=0.0, held=0):
@@ -77,9 +77,9 @@ def test_checker_shows_the_verdict_evidence_and_witness():
 def test_verdict_is_given_only_after_the_final_checks(state, vacuous, verdict):
     lab = SampleLab()
     lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", state, "", 1))
-    assert describe_verdict(lab.view)[0] == ""
+    assert describe_verdict(lab.view).label == ""
     lab.add(traffic.RunChecked(lab.tick(), vacuous))
-    assert describe_verdict(lab.view)[0] == verdict
+    assert describe_verdict(lab.view).label == verdict
 
 
 def test_stderr_shows_the_selected_node_and_keeps_indentation():

@@ -21,7 +21,7 @@ from tui.app import FaultlineApp
 from tui.cli.announcer import Announcer
 from tui.modes.own.mode import OwnTimelineMode
 from tui.modes.own.servers.mode import ServersMode
-from tui.modes.own.servers.names import with_named_chapters
+from tui.modes.own.servers.names import with_server_names_in_chapters
 from tui.modes.own.servers.panes import inspector, links, narrator, table
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
@@ -93,9 +93,9 @@ def test_narrator_names_both_leaders_and_the_unresponsive_server():
 def test_replay_chapters_name_the_servers():
     lab = split_brain()
     position = Position(0, 1, 1, Outline((Chapter(0, 0, ("n2 wins term 3",)),)))
-    named = with_named_chapters(lab.view, position).outline
+    named = with_server_names_in_chapters(lab.view, position).outline
     assert named.chapters[0].text == "etcd2 wins term 3"
-    assert with_named_chapters(lab.view, position).outline is named
+    assert with_server_names_in_chapters(lab.view, position).outline is named
 
 
 def test_replay_shows_no_leaderless_period_between_leaders_without_terms():

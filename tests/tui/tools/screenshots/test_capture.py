@@ -18,6 +18,6 @@ async def test_capture_applies_size_and_keys() -> None:
 
 async def test_capture_is_deterministic() -> None:
     first, second = [
-        await capture_dashboard(sample.split_brain(), (80, 24), ui=ui_state(cursor="n4")) for _ in range(2)
+        await capture_dashboard(sample.split_brain(), (80, 24), ui=ui_state(selected_node="n4")) for _ in range(2)
     ]
     assert first == second

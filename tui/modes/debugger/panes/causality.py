@@ -1,11 +1,9 @@
 """Finds the causes and effects of the selected row in the debugger's sequence diagram.
 
-A *causal chain* is an event followed by the earlier events that led to it. For example: n1 became leader, because it
-received votes, because it started an election. Each event of the chain is described by a `Reason`. The debugger lists
-the chain in its WHY pane, and marks the rows of causes and effects in the diagram.
+A *causal chain* is a list of `Reason` records: the selected event, then what led to it. For example: n1 became leader,
+because it received votes, because it started an election.
 
-The *trace* is the run's history, in numbered *steps*. Within a step, a `Turn` is one node's handling of one input, such
-as a message. A *fold* is a diagram row into which routine messages are collapsed.
+A `Turn` is one node's handling of one input, such as a message. A *fold* is a row of collapsed routine messages.
 """
 
 from __future__ import annotations
@@ -17,8 +15,7 @@ from itertools import islice
 from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import direct_cause as one_step_back
-from cluster.causes.why import explain_message, explain_turn, find_causing_turn
+from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
 from cluster.core.raft.ready import Persisted
 from cluster.telemetry.turns import PRE_VOTE_RESPONSE, VOTE_RESPONSE, Turn
 from tui.modes.debugger.panes import selection
@@ -26,8 +23,8 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 _EFFECT_SEARCH_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
-# How many of a node's later turns (not steps of the whole run) are searched for the completion of its disk write.
-_WRITE_SEARCH_STEPS_MAX = 400
+# How many of a node's later turns are searched for the completion of its disk write.
+_WRITE_SEARCH_TURNS_MAX = 400
 
 
 def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
@@ -41,24 +38,23 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
-@lru_cache(maxsize=8)
-def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
-    """Return the causal chain of the turn at `step` in which `node` received the message with the ID `message`.
-
-    If `message` is 0, use the node's first turn at `step`. If no turn matches, as for a lost message, return the chain
-    of the message itself.
-    """
-    turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
-    return render_reasons(explain_turn(trace, turn) if turn is not None else explain_message(trace, message))
-
-
-def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
+def _chain_of_row(branch: Branch, row: DiagramRow, message_id: int) -> tuple[Reason, ...]:
+    """Return the causal chain of one message in `row`, or of the row's main event if `message_id` is 0."""
     if row.kind in (FAULT, FOLD):
         return ()  # a fault has no cause inside the cluster
-    turn = selection.main_turn(row, message)
+    turn = selection.main_turn(row, message_id)
     if row.kind == LOSS or turn is None:
-        return _chain_of_message(branch.trace, message, row.step, "")  # the step is part of the cache key
-    return _chain_of_message(branch.trace, message, turn.step, turn.node)
+        return _chain_of_message(branch.trace, message_id, row.step, "")  # the step is part of the cache key
+    return _chain_of_message(branch.trace, message_id, turn.step, turn.node)
+
+
+@lru_cache(maxsize=8)
+def _chain_of_message(trace: RunTrace, message_id: int, step: int, receiver: str) -> tuple[Reason, ...]:
+    """Return the causal chain of a message's delivery, or of its sending if it was not delivered."""
+    # Without a message ID, use the node's first turn in the step.
+    turns = (turn for turn in trace.turns_at(step) if turn.node == receiver and message_id in (0, turn.trigger))
+    turn = next(turns, None)
+    return render_reasons(explain_turn(trace, turn) if turn is not None else explain_message(trace, message_id))
 
 
 def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
@@ -82,7 +78,7 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
 
 
 def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
-    """Return the event that directly triggered the selected message or event, or None."""
+    """Return the `Reason` that directly triggered the selection, or None."""
     row = selection.selected_row(view, ui)
     turn = (
         None
@@ -92,7 +88,7 @@ def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
     if turn is not None:
         # Do not use the chain here. The direct cause of a vote is the vote request, but the chain may list other votes
         # first.
-        claim = one_step_back(view.branch.trace, turn)
+        claim = direct_cause(view.branch.trace, turn)
         return None if claim is None else render_reasons([claim])[0]
     selected_step = selection.selected_step(view, ui)
     message = selection.selected_message(view, ui)
@@ -118,9 +114,9 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     return frozenset([index for index in indexes if index is not None]) - {selection.selected_index(view, ui)}
 
 
-def _request_for_vote(trace: RunTrace, message: int) -> int:
-    """Return the ID of the request that the vote `message` responds to, or 0 if `message` is not a vote."""
-    turn = trace.handling_turn(message) if message else None
+def _request_for_vote(trace: RunTrace, message_id: int) -> int:
+    """Return the ID of the request that a vote responds to, or 0 if the message is not a vote."""
+    turn = trace.handling_turn(message_id) if message_id else None
     if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
     voter = find_causing_turn(trace, turn)
@@ -171,7 +167,7 @@ def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
     if turn.writes:
         later = islice(
             (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node),
-            _WRITE_SEARCH_STEPS_MAX,
+            _WRITE_SEARCH_TURNS_MAX,
         )
         for later_turn in later:
             if isinstance(later_turn.input, Persisted) and later_turn.input.token >= turn.writes[-1]:

@@ -144,8 +144,8 @@ def selected_message(view: DebugView, ui: UiState) -> int:
     diagram_row = selected_row(view, ui)
     if diagram_row is None or not diagram_row.messages:
         return 0
-    if debugger_state(ui).message in diagram_row.messages:
-        return debugger_state(ui).message
+    if debugger_state(ui).message_id in diagram_row.messages:
+        return debugger_state(ui).message_id
     shown_turn = main_turn(diagram_row, 0)
     return diagram_row.messages[0] if shown_turn is None else shown_turn.trigger
 
@@ -153,8 +153,8 @@ def selected_message(view: DebugView, ui: UiState) -> int:
 def selected_step(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected step. The screen shows the state after that step."""
     diagram_row = selected_row(view, ui)
-    if diagram_row is None or debugger_state(ui).step:
-        return debugger_state(ui).step
+    if diagram_row is None or debugger_state(ui).step_override:
+        return debugger_state(ui).step_override
     shown_turn = main_turn(diagram_row, selected_message(view, ui))
     return diagram_row.last_step if shown_turn is None or diagram_row.kind == FOLD else shown_turn.step
 
@@ -182,9 +182,9 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
     return msgspec.structs.replace(
         state,
         row=index,
-        message=triggers[0] if triggers else to_message,
+        message_id=triggers[0] if triggers else to_message,
         expanded_folds=opened,
-        step=exact * (exact != to_step),
+        step_override=exact * (exact != to_step),
     )
 
 

@@ -7,7 +7,8 @@ from textwrap import wrap
 
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup
-from tui.modes.lab.panes.log_lines import filtered_groups, selected_index, server_name_width
+from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
+from tui.modes.lab.panes.reporters import server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 

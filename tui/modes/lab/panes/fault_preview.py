@@ -27,8 +27,8 @@ PREVIEW_ROWS = 2
 def target_nodes(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
     state = ui.of(LabState)
-    marked = [node for node in state.marked if node in view.nodes]
-    return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())
+    marked = [node for node in state.marked_nodes if node in view.nodes]
+    return tuple(sorted_by_number(marked)) or ((state.selected_node,) if state.selected_node in view.nodes else ())
 
 
 def build_partition_command(ui: UiState, roster: Roster) -> str:
@@ -38,8 +38,8 @@ def build_partition_command(ui: UiState, roster: Roster) -> str:
     `UsageError` if no such minority can be determined.
     """
     state = ui.of(LabState)
-    if state.marked:
-        side = tuple(sorted_by_number(state.marked))
+    if state.marked_nodes:
+        side = tuple(sorted_by_number(state.marked_nodes))
     else:
         side = tuple(sorted_by_number(resolve(("minority",), roster))) or roster.nodes[:1]
     return f"partition {','.join(side)} | rest"

@@ -37,9 +37,9 @@ STALE_REPORT_US: Micros = 1_000_000
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the node's details and the peer table, side by side or stacked, followed by its events."""
     state = ui.of(LabState)
-    node = view.nodes.get(state.cursor)
+    node = view.nodes.get(state.selected_node)
     if node is None:
-        return fit([[(f"Unknown node {state.cursor}.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[(f"Unknown node {state.selected_node}.", "dim")]], width, height, ascii=ui.ascii)
     head = [_render_heading(view, ui, node)]
     if width >= TWO_COLUMNS_WIDTH_MIN:
         half = (width - COLUMN_GAP) // 2

@@ -22,13 +22,13 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     - The last command and the undo action. A recent leader change temporarily replaces both.
     """
     state = ui.of(LabState)
-    if ui.is_new_user and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
+    if ui.is_new_user and not (view.last_command or ui.observer or state.marked_nodes or ui.filter) and ui.armed:
         return [_render_getting_started_hint(width)]
     spans: list[Span] = [
         (" target ", "dim"),
-        (_abbreviate_nodes(target_nodes(view, ui)), "marked" if state.marked else "text"),
+        (_abbreviate_nodes(target_nodes(view, ui)), "marked" if state.marked_nodes else "text"),
     ]
-    spans.append((f" ({len(state.marked)} marked)" if state.marked else "", "dim"))
+    spans.append((f" ({len(state.marked_nodes)} marked)" if state.marked_nodes else "", "dim"))
     if ui.observer:
         spans = [(" observer (read-only)", "dim")]
     elif not ui.armed:
@@ -52,9 +52,9 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         ]
     if ui.status:
         spans += [(LAST_COMMAND_LABEL, "dim"), (ui.status.text, "warn" if ui.status.failed else "text")]
-    if state.undo and not ui.observer:
+    if state.undo_description and not ui.observer:
         spans.append(("   undo ", "dim"))
-        spans.append((state.undo.fitted(width - width_of(spans)), "text"))
+        spans.append((state.undo_description.fitted(width - width_of(spans)), "text"))
     return [clip(tuple(spans), width)]
 
 

@@ -14,7 +14,7 @@ class InspectorScreen(Overlay):
     LETS_KEYS_THROUGH = True
 
     def head(self, ui: UiState) -> Row:
-        return ((f"INSPECTOR  {ui.of(LabState).cursor}", "title"), ("   ← → other nodes", "dim"))
+        return ((f"INSPECTOR  {ui.of(LabState).selected_node}", "title"), ("   ← → other nodes", "dim"))
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
         return list(self._painter.rows("inspector", view, ui, width, ROWS_MAX))

@@ -1,7 +1,4 @@
-"""The Raft screen: logs, leader terms, replication progress, and what blocks commits.
-
-A small terminal shows only the focused pane, or that pane and one *secondary pane*. The two panes are then *stacked*.
-"""
+"""The Raft screen: logs, leader terms, replication progress, and what blocks commits."""
 
 from __future__ import annotations
 
@@ -21,13 +18,14 @@ LEADERS_HEIGHT = 6
 LEADERS_HEIGHT_STACKED = 7
 LEADERS_HEIGHT_WIDE = 9
 BOTTOM_PANES_HEIGHT_MIN = 9  # minimum height of the bottom row of panes
+# A small terminal shows only the focused pane, and stacks it with these panes.
+_SECONDARY_PANES_BY_FOCUSED = {"leaders": ("why",), "progress": ("leaders",), "why": ("leaders",)}
 
 
 class RaftScreen(LabScreen):
-    # Each pane has an ID and a title. Docstrings use the titles.
     PANES = (
-        Pane("lanes", "RAFT LOGS"),
-        Pane("ribbon", "LEADERS"),
+        Pane("raft_logs", "RAFT LOGS"),
+        Pane("leaders", "LEADERS"),
         Pane("progress", "REPLICATION  leader's view"),
         Pane("why", "WHY"),
         Pane("events", "EVENTS"),
@@ -36,24 +34,24 @@ class RaftScreen(LabScreen):
     WIDE_ONLY = frozenset({"events"})
 
     def body(self) -> ComposeResult:
-        yield self.framed("lanes")
-        yield self.framed("ribbon")
+        yield self.framed("raft_logs")
+        yield self.framed("leaders")
         with Horizontal(id="below"):
             yield self.framed("progress")
             yield self.framed("why")
             yield self.framed("events")
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the ID of the secondary pane: LEADERS for REPLICATION and WHY, WHY for LEADERS, and otherwise none."""
-        return ("why",) if focused == "ribbon" else ("ribbon",) if focused in ("progress", "why") else ()
+        """Return the IDs of the panes that a small terminal shows together with the `focused` one."""
+        return _SECONDARY_PANES_BY_FOCUSED.get(focused, ())
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the LEADERS pane a fixed height if the panes are stacked. `item_count`, the node count, is unused."""
-        ribbon = self.query_one("#ribbon").styles
+        """Give the LEADERS pane a fixed height if the panes are stacked."""
+        leaders = self.query_one("#leaders").styles
         if stacked:
-            ribbon.height = LEADERS_HEIGHT_STACKED
+            leaders.height = LEADERS_HEIGHT_STACKED
         else:
-            ribbon.clear_rule("height")
+            leaders.clear_rule("height")
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         """Resize the RAFT LOGS pane and repaint. Return the number of changed lines."""
@@ -65,8 +63,8 @@ class RaftScreen(LabScreen):
 
     def _fit_logs_pane(self, row_count: int) -> None:
         body = self.query_one("#body").size.height
-        ribbon = LEADERS_HEIGHT_WIDE if self.has_class("-wide") else LEADERS_HEIGHT
-        free_lines = body - ribbon - BOTTOM_PANES_HEIGHT_MIN
-        self.query_one("#lanes").styles.height = (
+        leaders_height = LEADERS_HEIGHT_WIDE if self.has_class("-wide") else LEADERS_HEIGHT
+        free_lines = body - leaders_height - BOTTOM_PANES_HEIGHT_MIN
+        self.query_one("#raft_logs").styles.height = (
             "1fr" if self.single else max(LOGS_OVERHEAD_HEIGHT + 3, min(LOGS_OVERHEAD_HEIGHT + row_count, free_lines))
         )

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.panes.nodes import format_latency
-from tui.modes.own.state import OwnState
+from tui.modes.own.state import ScrollState
 from tui.modes.own.view import describe_verdict
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, wrap_to_rows
@@ -22,7 +22,7 @@ _GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the part of `all_rows` that is visible at the current scroll position."""
     lines = all_rows(view, width)
-    first = max(0, min(ui.of(OwnState).checker_scroll, len(lines) - height))
+    first = max(0, min(ui.of(ScrollState).checker_scroll, len(lines) - height))
     shown = lines[first : first + height]
     if (more := len(lines) - first - height) > 0 and height > 1:
         shown[-1] = ((f" … {count(more + 1, 'more line')}", "dim"),)

@@ -11,7 +11,7 @@ from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
-from tui.modes.own.view import last_term_as_leader, node_state, traffic_of
+from tui.modes.own.view import display_state, last_term_as_leader, traffic_of
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
@@ -77,7 +77,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
     columns = columns_that_fit(COLUMNS, width - _FIXED_WIDTH)
     nodes = nodes_in_display_order(view, ui)
-    cursor = ui.of(LabState).cursor
+    cursor = ui.of(LabState).selected_node
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
     heading = left.ljust(_FIXED_WIDTH) + "".join(column.heading.rjust(column.width) for column in columns)
@@ -97,7 +97,7 @@ def columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]
 
 def describe_state(view: ClusterView, node: NodeId) -> str:
     """Name a node's state, with the term for a leader or stale leader: `leader t3`."""
-    state = node_state(view, node)
+    state = display_state(view, node)
     if state in ("leader", "stale") and (term := last_term_as_leader(view, node)):
         return f"{state} t{term}"
     if state == "follower" and traffic_of(view, node).is_throttled:
@@ -108,12 +108,12 @@ def describe_state(view: ClusterView, node: NodeId) -> str:
 def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column]) -> Row:
     node = view.nodes[name]
     selection = ui.of(LabState)
-    is_selected = name == selection.cursor
-    state = node_state(view, name)
+    is_selected = name == selection.selected_node
+    state = display_state(view, name)
     traffic = traffic_of(view, name)
     spans: list[Span] = [
         ("▸" if is_selected else " ", "marked"),
-        (("+" if ui.ascii else "•") if name in selection.marked else " ", "marked"),
+        (("+" if ui.ascii else "•") if name in selection.marked_nodes else " ", "marked"),
         (name.ljust(4), "title"),
         (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
         (f"{node_glyph(state, ui.ascii)} {describe_state(view, name)[:_STATE_WIDTH]:<{_STATE_WIDTH}}", state),

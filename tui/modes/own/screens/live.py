@@ -10,7 +10,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.live import BARS_HEIGHT, EVENTS_HEIGHT_MIN
 from tui.modes.lab.state import LabState
-from tui.modes.own.state import OwnState
+from tui.modes.own.state import ScrollState
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
@@ -48,9 +48,9 @@ class OwnLiveScreen(LabScreen):
             return (("  messages per second, from row to column", "dim"),)
         if pane != "stderr":
             return ()
-        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.of(OwnState).stderr_scroll else ()
+        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.of(ScrollState).stderr_scroll else ()
         assert isinstance(view, ClusterView)
-        return ((f"  {view.name_of(self._ui.of(LabState).cursor)}", "accent"), *scrolled)
+        return ((f"  {view.name_of(self._ui.of(LabState).selected_node)}", "accent"), *scrolled)
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the IDs of the panes shown with the focused pane on a small terminal.

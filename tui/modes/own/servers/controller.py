@@ -13,8 +13,8 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.server_names import name_servers
 from tui.modes.lab.copy_text import format_events, format_selected_row
 from tui.modes.lab.panes.fault_preview import preview_command, target_nodes
-from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
-from tui.modes.lab.reducer import LogLineSelected
+from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
+from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.own.controller import OwnController
 from tui.modes.own.panes import checker
 from tui.modes.own.servers.keys import DEGRADE_MENU
@@ -27,26 +27,30 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
-_PARTITION_VERBS = {"cut": "partition", "reject": "reject"}  # by action name
+# The two ways to partition servers: "partition" stalls their TCP connections, and "reject" resets and refuses them.
+_PARTITION_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
 _ROWS_TO_COPY_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
 class ServersController(OwnController):
+    """Adapts the controller of `faultline own` to servers, whose traffic faultline forwards but does not decode."""
+
     debugger_query_hint = "The :why command is not available for servers: faultline does not decode their traffic."
 
     def start_trace(self) -> None:
         """Do nothing, because servers have no message timeline."""
 
     def do(self, action: Action, key: str = "") -> None:
-        if action.name in _PARTITION_VERBS:
-            self._propose_split(_PARTITION_VERBS[action.name])
+        """Run a key binding. The two partition keys open a preview first."""
+        if action.name in _PARTITION_COMMAND_BY_ACTION:
+            self._preview_partition_as(_PARTITION_COMMAND_BY_ACTION[action.name])
         else:
             super().do(action, key)
 
-    def _propose_split(self, verb: str) -> None:
-        """Preview a partition of the marked servers, or else of a minority that includes the leader."""
+    def _preview_partition_as(self, verb: str) -> None:
+        """Preview the command `verb` for the marked servers, or else for a minority that includes the leader."""
         roster = self._roster
         try:
             sides = f"{','.join(sorted_by_number(self._choose_side(roster)))} | rest"
@@ -56,14 +60,14 @@ class ServersController(OwnController):
             return
         command = f"{verb} {sides}"
         label = f"{command}   enter apply · e edit · esc cancel"
-        self._store.dispatch(r.PromptOpened(Prompt("cut", label, command, preview)))
+        self._store.dispatch(r.PromptOpened(Prompt("partition", label, command, preview)))
 
     def _choose_side(self, roster: Roster) -> Sequence[NodeId]:
-        if self._state.marked:
-            return self._state.marked
+        if self._state.marked_nodes:
+            return self._state.marked_nodes
         if len(roster.voters) >= _VOTERS_FOR_MINORITY:
             return resolve(("minority",), roster)
-        return (roster.leader or self._state.cursor,)
+        return (roster.leader or self._state.selected_node,)
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
         if any(choice.key == key for choice in DEGRADE_MENU):
@@ -71,8 +75,8 @@ class ServersController(OwnController):
 
     def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
-        lines = filtered_groups(with_server_names(self._store.view), ui)
-        self._store.dispatch(LogLineSelected(key_after_move(lines, ui, offset)))
+        groups = filtered_groups(with_server_names(self._store.view), ui)
+        self._store.dispatch(LogGroupSelected(group_id_after_move(groups, ui, offset)))
 
     def click(self, click: Click) -> None:
         """Select the server whose name is nearest to the click."""
@@ -84,11 +88,12 @@ class ServersController(OwnController):
         super().click(click)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        if ui.prompt is not None and (prompt := self._adapt_prompt(ui.prompt)) != ui.prompt:
+        """Return `ui` with its open prompt, if any, adapted to servers."""
+        if ui.prompt is not None and (prompt := self._adapt_prompt_to_servers(ui.prompt)) != ui.prompt:
             ui = replace(ui, prompt=prompt)
         return super().reconcile(before, ui)
 
-    def _adapt_prompt(self, prompt: Prompt) -> Prompt:
+    def _adapt_prompt_to_servers(self, prompt: Prompt) -> Prompt:
         """Use server names in a prompt, except in typed text, and leave out the faults that servers do not support."""
         view = self._store.view
         prompt = replace(
@@ -113,6 +118,7 @@ class ServersController(OwnController):
         return super().row_text() if pane == "stderr" else format_selected_row(pane, view, ui)
 
     def pane_text(self, lines: int) -> str:
+        """Return the text to copy from the focused pane, with server names in the events."""
         if self._dashboard.focused_pane() == "events":
             return format_events(with_server_names(self._store.view), self._store.ui, lines)
         return super().pane_text(lines)

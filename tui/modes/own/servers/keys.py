@@ -19,7 +19,8 @@ DEGRADE_MENU = tuple(choice for choice in MENUS["degrade"] if choice.label in ("
 
 # Help texts that replace those for user-supplied nodes, by action name.
 _DESCRIPTIONS = {
-    "cut": "Partition the marked servers (default: a minority that includes the leader). Their connections stall.",
+    "create-partition": "Partition the marked servers (default: a minority that includes the leader). "
+    "Their connections stall.",
     "isolate": "Isolate the target from all other servers. Clients can still reach it.",
     "degrade": "Add latency to the target's links, or throttle them.",
     "restart": "Restart the target with the same command, ports and data directory.",
@@ -31,7 +32,7 @@ _DESCRIPTIONS = {
 }
 # The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
-    {"cut": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
+    {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 6, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
@@ -41,7 +42,7 @@ ACTIONS = (
     *own_keys.with_descriptions(own_keys.ACTIONS, _DESCRIPTIONS),
     Action(
         name="reject",
-        scope="cluster",
+        scope="lab-and-timeline",
         keys=("P", "shift+p"),
         key_label="P",
         group="break",

@@ -1,4 +1,4 @@
-"""Builds the view that the screens for servers display, in which events, faults and checks mention servers by name."""
+"""Replaces node IDs (n1) with server names (etcd1) in the text that the dashboard displays."""
 
 from __future__ import annotations
 
@@ -18,40 +18,47 @@ ServerNames = tuple[tuple[NodeId, str], ...]  # pairs of a node ID and its serve
 
 @memoize_last
 def with_server_names(view: ClusterView) -> ClusterView:
-    """Return a view for display only. Its nodes and traffic counters still use node IDs."""
+    """Return a copy of `view` for display, with names in its events, faults and checks. Its keys remain node IDs."""
     names = {server.node: server.name for server in view.servers}
     pairs = tuple(names.items())
 
-    def rename(text: str) -> str:
+    def substitute(text: str) -> str:
         return substitute_names(names, text)
 
-    def rename_fault(fault: FaultBegan) -> FaultBegan:
-        targets = tuple(map(rename, fault.targets))
-        return replace(fault, text=rename(fault.text), requested_text=rename(fault.requested_text), targets=targets)
+    def substitute_in_fault(fault: FaultBegan) -> FaultBegan:
+        targets = tuple(map(substitute, fault.targets))
+        return replace(
+            fault, text=substitute(fault.text), requested_text=substitute(fault.requested_text), targets=targets
+        )
 
     result = view.traffic.result
     if result is not None:
-        result = replace(result, witness=tuple(map(rename, result.witness)), notes=tuple(map(rename, result.notes)))
+        result = replace(
+            result, witness=tuple(map(substitute, result.witness)), notes=tuple(map(substitute, result.notes))
+        )
     return replace(
         view,
-        log=tuple(_rename_line(pairs, line) for line in view.log),
-        faults={number: replace(active, fault=rename_fault(active.fault)) for number, active in view.faults.items()},
-        past_faults=tuple(replace(past, fault=rename_fault(past.fault)) for past in view.past_faults),
-        checks={name: replace(check, evidence=rename(check.evidence)) for name, check in view.checks.items()},
+        log=tuple(_substitute_in_line(pairs, line) for line in view.log),
+        faults={
+            number: replace(active, fault=substitute_in_fault(active.fault)) for number, active in view.faults.items()
+        },
+        past_faults=tuple(replace(past, fault=substitute_in_fault(past.fault)) for past in view.past_faults),
+        checks={name: replace(check, evidence=substitute(check.evidence)) for name, check in view.checks.items()},
         traffic=replace(view.traffic, result=result),
-        last_command=rename(view.last_command),
-        last_answer=rename(view.last_answer),
+        last_command=substitute(view.last_command),
+        last_answer=substitute(view.last_answer),
     )
 
 
-def with_named_chapters(view: ClusterView, position: Position) -> Position:
-    """Return a replay position whose chapters mention servers by name."""
+def with_server_names_in_chapters(view: ClusterView, position: Position) -> Position:
+    """Return a replay's position with names in its chapters: the captions on the replay bar, as in "n2 wins term 3"."""
     pairs = tuple((server.node, server.name) for server in view.servers)
-    return replace(position, outline=_rename_outline(pairs, position.outline))
+    return replace(position, outline=_substitute_in_outline(pairs, position.outline))
 
 
 @lru_cache(maxsize=1)  # the replay bar caches by the outline's identity
-def _rename_outline(server_names: ServerNames, outline: Outline) -> Outline:
+def _substitute_in_outline(server_names: ServerNames, outline: Outline) -> Outline:
+    """Substitute the names in `outline`, the list of all chapters."""
     names = dict(server_names)
     chapters = tuple(
         replace(chapter, descriptions=tuple(substitute_names(names, text) for text in chapter.descriptions))
@@ -61,6 +68,6 @@ def _rename_outline(server_names: ServerNames, outline: Outline) -> Outline:
 
 
 @lru_cache(maxsize=4_096)  # every frame has almost the same log
-def _rename_line(server_names: ServerNames, line: LogLine) -> LogLine:
+def _substitute_in_line(server_names: ServerNames, line: LogLine) -> LogLine:
     names = dict(server_names)
     return replace(line, node=names.get(line.node, line.node), text=substitute_names(names, line.text))

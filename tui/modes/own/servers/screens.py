@@ -1,4 +1,7 @@
-"""The Live and Faults screens and the inspector for servers. They show each server by name."""
+"""The screens for a lab of real servers, such as etcd: Live, Faults and the inspector.
+
+Each extends a screen of the built-in lab or of `faultline own`, and shows server names (etcd1) instead of node IDs.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
 from tui.modes.own.screens.live import OwnLiveScreen
-from tui.modes.own.servers.names import with_named_chapters, with_server_names
+from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
@@ -26,13 +29,15 @@ class _ServerNamesScreen(LabScreen):
     """
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        """Repaint with server names, and return the number of changed lines."""
         assert isinstance(view, ClusterView)
         if position is not None:
-            position = with_named_chapters(view, position)
+            position = with_server_names_in_chapters(view, position)
             ui = replace(ui, status=replace(ui.status, text=name_servers(view, ui.status.text)))
         return super().repaint(with_server_names(view), ui, position)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
+        """Render the status row with server names."""
         assert isinstance(view, ClusterView)
         # Roles are only sampled, so the duration of a leader change would be misleading.
         rows = super().status(replace(view, leader_terms=()), ui, width)
@@ -49,6 +54,7 @@ class ServersLiveScreen(OwnLiveScreen, _ServerNamesScreen):
     )
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        """Return the hint that follows a pane's title."""
         if pane == "links":
             return (("  bytes per second, from row to column", "dim"),)
         if pane == "nodes" and (self._ui.pane - 1) % len(self.PANES) == 0:
@@ -61,13 +67,17 @@ class ServersFaultsScreen(FaultsScreen, _ServerNamesScreen):
 
 
 class ServerInspectorScreen(InspectorScreen):
+    """An overlay with the details of the selected server."""
+
     _view: ClusterView | None = None
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        """Render the details, and remember `view` for the heading."""
         assert isinstance(view, ClusterView)
         self._view = view
         return super().text(view, ui, width)
 
     def head(self, ui: UiState) -> Row:
-        name = self._view.name_of(ui.of(LabState).cursor) if self._view else ""
+        """Render the heading, which names the server."""
+        name = self._view.name_of(ui.of(LabState).selected_node) if self._view else ""
         return ((f"INSPECTOR  {name}", "title"), ("   ← → other servers", "dim"))

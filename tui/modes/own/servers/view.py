@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.core.types import NodeId
 from cluster.telemetry.servers import UNRESPONSIVE, ServerInfo
 from cluster.telemetry.view import ClusterView
-from tui.modes.own.view import node_state, traffic_of
+from tui.modes.own.view import display_state, traffic_of
 
 UNRESPONSIVE_GLYPH = "?"
 # Maps a program's name to its client protocol. It is used if the server's definition has no `client` URL.
@@ -21,7 +21,7 @@ def server_state(view: ClusterView, node: NodeId) -> str:
 
     A running server that is not the leader is a "follower".
     """
-    state = node_state(view, node)
+    state = display_state(view, node)
     is_running = state in ("leader", "stale", "follower")
     return UNRESPONSIVE if is_running and traffic_of(view, node).role == UNRESPONSIVE else state
 

@@ -3,7 +3,7 @@
 The navigation keys are inherited from the debugger. This module adds the keys that intercept messages. For example, the
 user can *hold* all messages of one type, which stops their delivery, and then deliver, drop, delay or edit each one.
 
-A message is *waiting* if it is held, or if it is in flight while the lab is frozen.
+A message is *pending* if it is held, or if it is in flight while the lab is frozen.
 """
 
 from __future__ import annotations
@@ -17,8 +17,10 @@ from cluster.causes.diagram import FAULT, HELD
 from cluster.causes.own.claims import Origin
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
-from tui.modes.debugger.controller import DebuggedRun, DebuggerController
-from tui.modes.debugger.panes import causality, reasons, selection
+from tui.modes.debugger.controller import DebuggerController
+from tui.modes.debugger.navigator import DiagramNavigator
+from tui.modes.debugger.panes import causality, selection, why
+from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.own.state import InterceptionState
 from tui.modes.own.timeline import commands
@@ -29,57 +31,28 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
-NOT_WAITING_NOTICE = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
+NOT_PENDING_NOTICE = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
 NO_MESSAGE_NOTICE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
 READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 
 
-class OwnTimelineController(DebuggerController):
-    def __init__(self, context: Context, run: DebuggedRun | None, write: WriteFile | None) -> None:
-        super().__init__(context, run)
-        self._write = write
-        self._handlers |= {
-            "hold-type": partial(self._propose_rule, "hold"),
-            "break-on-type": partial(self._propose_rule, "break on"),
-            "step-message": partial(self.run_command, "step"),
-            "deliver-message": partial(self._apply_to_waiting, "deliver"),
-            "deliver-all": partial(self.run_command, "deliver all"),
-            "drop-held": partial(self._apply_to_waiting, "drop"),
-            "delay-message": self._propose_delay,
-            "duplicate-message": self._duplicate,
-            "edit-message": self._propose_edit,
-        }
+class _UserNodesNavigator(DiagramNavigator):
+    """Adapts the jumps to causes and effects to nodes of which only the messages are known."""
 
-    def _timeline_tab(self) -> TimelineTab:
-        if self._timeline is None:
-            self._timeline = OwnTimelineTab(self._context, self, self._write)
-        return self._timeline
-
-    def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        ui = super().reconcile(before, ui)
-        row = selection.selected_row(self._view, ui) if ui.screen == "time" else None
-        return ui.changed(InterceptionState, is_waiting_selected=row is not None and row.kind == HELD)
-
-    def row_text(self) -> str:
-        panes = (message.rows, reasons.rows)
-        return "\n".join(text_of(rows(self._view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX)) for rows in panes)
-
-    # ---- causes -------------------------------------------------------------------------------------------------
-
-    def _go_to_cause(self) -> None:
+    def go_to_cause(self) -> None:
         """Select the direct cause of the selected row."""
         cause = causality.find_direct_cause(self._view, self._store.ui)
         # A timer or a client has no row to select, so describe it in a notice.
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
         else:
-            super()._go_to_cause()
+            super().go_to_cause()
 
-    def _go_to_effect(self) -> None:
+    def go_to_effect(self) -> None:
         """Select the selected row's first direct effect. For a fault, select the first message that it dropped."""
         row = selection.selected_row(self._view, self._store.ui)
         if row is None or row.kind != FAULT:
-            super()._go_to_effect()
+            super().go_to_effect()
             return
         faults = {getattr(each.event, "id", None) for each in row.events}
         lost = next((lost for lost in self._view.branch.trace.losses if lost.fault in faults), None)
@@ -88,34 +61,67 @@ class OwnTimelineController(DebuggerController):
         else:
             self.go_to(lost.step, lost.number)
 
+
+class OwnTimelineController(DebuggerController):
+    navigator_class = _UserNodesNavigator
+
+    def __init__(self, context: Context, target: DebugTarget | None, save_export: WriteFile | None) -> None:
+        super().__init__(context, target)
+        self._save_export = save_export
+        self._handlers |= {
+            "hold-type": partial(self._propose_rule, "hold"),
+            "break-on-type": partial(self._propose_rule, "break on"),
+            "step-message": partial(self.run_command, "step"),
+            "deliver-message": partial(self._apply_to_pending, "deliver"),
+            "deliver-all": partial(self.run_command, "deliver all"),
+            "drop-held": partial(self._apply_to_pending, "drop"),
+            "delay-message": self._propose_delay,
+            "duplicate-message": self._duplicate,
+            "edit-message": self._propose_edit,
+        }
+
+    def _timeline_tab(self) -> TimelineTab:
+        if self._timeline is None:
+            self._timeline = OwnTimelineTab(self._context, self, self._save_export)
+        return self._timeline
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        ui = super().reconcile(before, ui)
+        row = selection.selected_row(self._view, ui) if ui.screen == "timeline" else None
+        return ui.changed(InterceptionState, selects_pending_message=row is not None and row.kind == HELD)
+
+    def row_text(self) -> str:
+        panes = (message.rows, why.rows)
+        return "\n".join(text_of(rows(self._view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX)) for rows in panes)
+
     # ---- interception -------------------------------------------------------------------------------------------
 
     @property
     def _selected_message(self) -> ObservedMessage | None:
         return message.selected_message(self._view, self._store.ui)
 
-    def _require_waiting_message(self) -> ObservedMessage | None:
-        """Return the selected message if it is waiting. Otherwise show a notice and return None."""
-        if self._store.ui.of(InterceptionState).is_waiting_selected:
+    def _require_pending_message(self) -> ObservedMessage | None:
+        """Return the selected message if it is pending. Otherwise show a notice and return None."""
+        if self._store.ui.of(InterceptionState).selects_pending_message:
             return self._selected_message
-        self.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_WAITING_NOTICE)
+        self._navigator.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_PENDING_NOTICE)
         return None
 
-    def _apply_to_waiting(self, verb: str) -> None:
-        if (selected := self._require_waiting_message()) is not None:
+    def _apply_to_pending(self, verb: str) -> None:
+        if (selected := self._require_pending_message()) is not None:
             self.run_command(f"{verb} m{selected.record.id}")
 
     def _propose_delay(self) -> None:
-        if (selected := self._require_waiting_message()) is not None:
+        if (selected := self._require_pending_message()) is not None:
             self._line.open(f"delay m{selected.record.id} 500ms")
 
     def _propose_edit(self) -> None:
-        if (selected := self._require_waiting_message()) is not None:
+        if (selected := self._require_pending_message()) is not None:
             self._line.open(f"edit m{selected.record.id} ")
 
     def _duplicate(self) -> None:
         if (selected := self._selected_message) is None:
-            self.show_notice(NO_MESSAGE_NOTICE)
+            self._navigator.show_notice(NO_MESSAGE_NOTICE)
         else:
             self.run_command(f"dup m{selected.record.id}")
 
@@ -146,7 +152,7 @@ class OwnTimelineController(DebuggerController):
             number = selection.selected_message(self._view, self._store.ui)
             self._lab_controller.validate_and_send(commands.with_message_id(line, number))
         else:
-            self.show_notice(READ_ONLY_NOTICE)
+            self._navigator.show_notice(READ_ONLY_NOTICE)
 
     def _complete_command(self, text: str) -> Sequence[str]:
         branch = self._view.branch
@@ -169,7 +175,7 @@ class OwnTimelineController(DebuggerController):
             return []
         return [f"{stem} {field}" for field in selected.field_labels() if field.startswith(last)]
 
-    def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+    def _usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
         if commands.is_query(text):
             return commands.explain_query(text, self._view.branch)
         if not self._view.is_live or self._store.ui.observer:
@@ -178,4 +184,4 @@ class OwnTimelineController(DebuggerController):
             return hints(f"{', '.join(commands.QUERY_USAGES)}, or a lab command such as hold, break or partition")
         offers = [*commands.complete_message_type(text, self._view.branch), *self._complete_edit(text)]
         offered = hints("tab: " + "  ".join(offer[text.rindex(" ") + 1 :] for offer in offers)) if offers else ()
-        return (*offered, *self._lab_controller.explain_command(text))
+        return (*offered, *self._lab_controller.usage_hints(text))

@@ -1,15 +1,13 @@
-"""Declares the keys of the timeline, the screen that shows the messages between a user's own nodes.
+"""The keys and footer of the timeline, the screen that shows the messages between user-supplied nodes.
 
-The timeline reuses the debugger's navigation keys, and adds *interception* keys. With these, the user can *hold* a
-message, which keeps it from its receiver, and then deliver, drop, delay, duplicate or edit it.
-
-An *action* is a key binding, and the *footer* is the row of key hints at the bottom of the screen.
+The timeline reuses the debugger's navigation keys, and adds *interception* keys. With these, the user can hold a
+message back from its receiver, and then deliver, drop, delay, duplicate or edit it.
 """
 
 from __future__ import annotations
 
 from tui.modes.debugger import keys as debugger_keys
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.own.keys import with_descriptions
 from tui.modes.own.state import InterceptionState
 from tui.shell.action import Action
@@ -17,24 +15,32 @@ from tui.shell.keys import GENERAL_KEYS
 from tui.shell.mode import Footer
 from tui.state import UiState
 
-TOPICS = {"interception": "Intercept messages", **debugger_keys.TOPICS}
+HELP_HEADING_BY_GROUP = {"interception": "Intercept messages", **debugger_keys.HELP_HEADING_BY_GROUP}
 
-# Help texts that replace the debugger's, by action name. "time" is the action that opens the timeline.
+# Help texts that replace the debugger's, by action name.
 _DESCRIPTIONS = {
-    "time": "Show the messages and their causes, and deliver, drop or edit held messages.",
+    "timeline": "Show the messages and their causes, and deliver, drop or edit held messages.",
     "search-run": "Search for a value or text in message bodies, a type or an event: '17', '17 lost', "
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
 }
-# The default footer, in groups. Each maps action names to priorities: a narrow terminal keeps the lowest numbers.
+# The default footer. Each group maps action names to ranks, and a narrow terminal keeps the lowest ranks.
 _NAVIGATION_FOOTER = (
-    {"cut": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
-    {"search-run": 1, "next-hit": 3, "why-this": 1, "to-cause": 2, "to-effect": 3, "open-row": 4, "time-back": 7},
+    {"create-partition": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
+    {
+        "search-run": 1,
+        "next-match": 3,
+        "why-selected": 1,
+        "to-cause": 2,
+        "to-effect": 3,
+        "open-row": 4,
+        "select-previous-message": 7,
+    },
     {"hold-type": 4, "break-on-type": 5, "step-message": 5, "debug-command": 3},
     GENERAL_KEYS,
 )
 # The footer while the selected message is held, or is in flight in a frozen lab.
-_WAITING_FOOTER = (
+_INTERCEPTION_FOOTER = (
     {
         "deliver-message": 0,
         "deliver-all": 3,
@@ -44,7 +50,7 @@ _WAITING_FOOTER = (
         "duplicate-message": 4,
     },
     {"step-message": 2, "freeze": 3},
-    {"time-back": 5, "why-this": 4, "debug-command": 5},
+    {"select-previous-message": 5, "why-selected": 4, "debug-command": 5},
     GENERAL_KEYS,
 )
 
@@ -104,15 +110,12 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the names of the active scopes. A *scope* is a set of actions that are enabled together.
-
-    The debugger's scopes apply, except the one for the branches of a simulation. The "interception" scope is active
-    only while the nodes are running, and not in a recording.
-    """
-    shared = debugger_keys.scopes(ui) - {"branches"}
-    return shared | {"interception"} if ui.of(DebuggerState).source == "lab" else shared
+    """Return the active scopes (named sets of actions). Interception needs running nodes, so a recording lacks it."""
+    shared = debugger_keys.scopes(ui) - {"edit-run"}
+    return shared | {"interception"} if ui.of(DebuggerState).source is RunSource.LIVE else shared
 
 
 def footer(ui: UiState) -> Footer:
-    is_waiting = ui.of(InterceptionState).is_waiting_selected and not ui.observer
-    return Footer(_WAITING_FOOTER if is_waiting else _NAVIGATION_FOOTER)
+    """Return the key hints for the bottom row: interception keys if they apply to the selection, else navigation."""
+    can_intercept = ui.of(InterceptionState).selects_pending_message and not ui.observer
+    return Footer(_INTERCEPTION_FOOTER if can_intercept else _NAVIGATION_FOOTER)

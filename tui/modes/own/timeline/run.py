@@ -1,23 +1,21 @@
-"""Supplies the data of the message timeline for user-supplied nodes, from a running lab or from a recording.
+"""Builds the timeline (the sequence diagram of messages) for user-supplied nodes, from a running lab or a recording.
 
-The timeline draws a *trace*: the history of messages and events, such as "n1 sent a message to n2" or "n3 crashed". An
-`ObservedRun` builds the trace from the lab's events. `load_timeline` reads those events from a recording, and
-`OwnTimeline` receives them from a running lab.
+An `ObservedRun` turns the lab's events into the *trace* that the timeline draws, such as "n1 sent a message to n2" and
+"n3 crashed".
 
-The user can *export* the timeline to a file, such as an SVG diagram. The parameter `write` saves such a file, and is
-None in a dashboard that does not save files.
+In a running lab, the user can hold messages back or freeze the lab, and then deliver or drop each undelivered message.
+These *pending* messages are drawn below the trace.
 """
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import closing
 
 from msgspec.structs import replace
 
 from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
-from cluster.causes.diagram import HELD, Diagram, DiagramRow
+from cluster.causes.diagram import HELD, DiagramRow
 from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import Role
@@ -26,119 +24,103 @@ from cluster.session.recording import Recording
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, ProcessChanged, RoleReported
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.lab_timeline import HIDDEN_LAG_STEPS, LiveTimeline
-from tui.modes.debugger.run import DebugRun, build_branch
+from tui.modes.debugger.polling_timeline import PollingTimeline
+from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.svg_export import export_svg
+from tui.modes.debugger.view import Branch
 
 
 def _reject_export(name: str, data: bytes) -> None:
-    """Raise `UsageError`. This replaces `write` if that is None."""
+    """Fail the debugger's `export` command, in a dashboard that does not save files."""
     raise UsageError(f"cannot write {name}: this dashboard does not save files")
 
 
-def _create_debugger(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebugger[ObservedRun]:
-    reader = ReadOnlyDebugger(run, write or _reject_export)
-    reader.formats["svg"] = export_svg
-    return reader
+def _create_debugger(run: ObservedRun, save_export: WriteFile | None) -> ReadOnlyDebugger[ObservedRun]:
+    """Create the debugger that answers queries such as `why` about the trace."""
+    debugger = ReadOnlyDebugger(run, save_export or _reject_export)
+    debugger.formats["svg"] = export_svg
+    return debugger
 
 
-def load_timeline(path: str, write: WriteFile | None) -> DebugRun:
-    """Read the trace of the recording at `path`."""
+def load_recorded_timeline(path: str, save_export: WriteFile | None) -> DebugRun:
+    """Build the timeline of the recording at `path`, ready to be attached to the debugger screen."""
     # Open the file again instead of sharing the replay's handle, so that this can run in a thread during playback.
     with closing(Recording(path)) as recording:
         run = load_observed_run(recording)
-    return DebugRun(_create_debugger(run, write), "replay", run.gap_warning)
+    return DebugRun(_create_debugger(run, save_export), "replay", run.gap_warning)
 
 
-class OwnTimeline(LiveTimeline):
+class UserNodesTimeline(PollingTimeline):
     """The timeline of a running lab, from the moment the dashboard attaches. Pass it every event with `add_events`.
 
     Args:
         get_cluster_view: Returns the current state of the cluster.
         is_shown: Returns whether the timeline is on screen.
+        save_export: Saves a file that the user exports, such as an SVG diagram. None disables exports.
     """
 
+    _debugger: ReadOnlyDebugger[ObservedRun]
+
     def __init__(
-        self, get_cluster_view: Callable[[], ClusterView], is_shown: Callable[[], bool], write: WriteFile | None
+        self, get_cluster_view: Callable[[], ClusterView], is_shown: Callable[[], bool], save_export: WriteFile | None
     ) -> None:
-        self._lab = get_cluster_view
-        self._is_shown = is_shown
-        # The lab always logs the messages between user-supplied nodes, so tracing can begin at once.
-        self._reader = _create_debugger(_create_run_from_view(get_cluster_view()), write)
-        self._diagram = Diagram(self._reader.run.trace)
-        self._waiting: tuple[tuple[int, ...], ...] = ()
+        self._get_cluster_view = get_cluster_view
+        self._pending_by_link: tuple[tuple[int, ...], ...] = ()
         self._restarted: ObservedRun | None = None
         self._events: list[Event] = []  # not passed to the run yet, because a query may be reading it in a thread
-        super().__init__(self._reader, "")
-        self.view = replace(self.view, is_live=True)
+        # The lab always logs the messages between user-supplied nodes, so tracing can begin at once.
+        super().__init__(_create_debugger(_create_run_from_view(get_cluster_view()), save_export), is_shown)
 
     def add_events(self, events: Iterable[Event]) -> None:
         self._events += events
 
     def restart(self) -> None:
         """Start a new trace from the current state of the cluster. Call this after events were missed."""
-        self._restarted = _create_run_from_view(self._lab())
+        self._restarted = _create_run_from_view(self._get_cluster_view())
         self._events = []
 
-    async def refresh(self) -> None:
-        """Add the new events to the trace, and redraw the timeline if necessary."""
-        async with self._debugger_lock:
-            run = self._extend_trace()
-            branch = self.view.branch
-            # A hidden timeline is redrawn only once it has fallen far behind the trace.
-            if not self._is_shown() and run.steps_available - branch.step_count < HIDDEN_LAG_STEPS:
-                return
-            waiting = self._find_waiting_messages()
-            if run.steps_available != branch.step_count or run.trace is not branch.trace or waiting != self._waiting:
-                self._waiting = waiting
-                self._update_view(**await asyncio.to_thread(self._rebuild_branches))
-            if (state := self._describe_state()) != self.view.description:
-                self._update_view(description=state)
-
-    def _extend_trace(self) -> ObservedRun:
-        """Apply a pending `restart`, add the queued events to the trace, and return the run."""
+    async def _extend_trace(self) -> None:
+        """Add the queued events to the trace, or to a new trace after `restart`."""
         if self._restarted is not None:
-            self._reader.run = self._restarted
-            self._reader.step = 0
+            self._debugger.run = self._restarted
+            self._debugger.step = 0
             self._restarted = None
-        run = self._reader.run
+        run = self._debugger.run
         for event in self._events:
             run.add_event(event)
         self._events = []
-        run.merge_until(END_OF_TIME_US if self._lab().closed else run.reported_us)
-        return run
+        run.merge_until(END_OF_TIME_US if self._get_cluster_view().closed else run.reported_us)
 
-    def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
-        """Return the IDs of the messages that the user can still deliver or drop, grouped by link, oldest first."""
-        is_frozen = self._lab().frozen
+    async def _redraw_if_changed(self) -> None:
+        pending = self._find_pending_messages()
+        if self._has_trace_changed() or pending != self._pending_by_link:
+            self._pending_by_link = pending
+            await self._redraw()
+
+    def _draw_trace(self) -> Branch:
+        """Return the diagram rows of the trace, followed by one row for each link that has pending messages."""
+        branch = super()._draw_trace()
+        end = branch.step_count
+        pending = (DiagramRow(HELD, end, end, branch.length_us, link) for link in self._pending_by_link)
+        return replace(branch, rows=(*branch.rows, *pending))
+
+    def _find_pending_messages(self) -> tuple[tuple[int, ...], ...]:
+        """Return the IDs of the pending messages, grouped by link, oldest first."""
+        is_frozen = self._get_cluster_view().frozen
         links: dict[tuple[str, str], list[int]] = {}
-        for number, record in sorted(self._reader.run.undelivered.items()):
-            traced = self._reader.run.trace.find_message(number)
+        for number, record in sorted(self._debugger.run.undelivered.items()):
+            traced = self._debugger.run.trace.find_message(number)
             # These are the held messages and, in a frozen lab, also the messages in flight.
             if traced is not None and (is_frozen or record.state == traffic.HELD):
                 links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
         return tuple(map(tuple, links.values()))
 
-    def _describe_state(self) -> str:
+    def _describe_lab_status(self) -> str:
         """Describe the state of the lab, such as "lab frozen, 120 messages not traced"."""
-        view = self._lab()
+        view = self._get_cluster_view()
         state = "stopped" if view.closed else "frozen" if view.frozen else view.traffic.phase
-        skipped = self._reader.run.untraced_count
+        skipped = self._debugger.run.untraced_count
         return f"lab {state}" + (f", {skipped:,} messages not traced" if skipped else "")
-
-    def _rebuild_branches(self) -> dict[str, object]:
-        """Rebuild the diagram's rows, with one extra row for each link that has waiting messages.
-
-        Return them as an update for the view's `branches` field. A lab cannot be forked, so it has a single branch.
-        """
-        run = self._reader.run
-        if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
-            self._diagram = Diagram(run.trace)
-        branch = build_branch(run, diagram=self._diagram)
-        held = [
-            DiagramRow(HELD, branch.step_count, branch.step_count, branch.length_us, link) for link in self._waiting
-        ]
-        return {"branches": (replace(branch, rows=(*branch.rows, *held)),)}
 
 
 def _create_run_from_view(view: ClusterView) -> ObservedRun:

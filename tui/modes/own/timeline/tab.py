@@ -1,8 +1,6 @@
-"""The timeline tab of a lab that runs the user's own program. It shows the messages between the nodes as rows.
+"""The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes.
 
-The rows are drawn from the *trace*, which is the record of the lab's events. The user can *intervene*, for example by
-holding a message back, or by freezing the lab. A message is *waiting* if it is held back, or if it is in flight while
-the lab is frozen. The tab keeps a waiting message selected while rows are added.
+The user can hold messages back or freeze the lab. A message that this keeps from its receiver is *pending*.
 """
 
 from __future__ import annotations
@@ -14,22 +12,24 @@ from cluster.causes.diagram import HELD
 from cluster.session.playback import Playback
 from cluster.telemetry.events import Event, FreezeChanged
 from cluster.telemetry.traffic import InterceptionChanged, Intervened, MessagesLogged
+from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.timeline_tab import TimelineHost, TimelineTab
 from tui.modes.debugger.view import DebugView
-from tui.modes.own.timeline.run import OwnTimeline, load_timeline
+from tui.modes.own.timeline.run import UserNodesTimeline, load_recorded_timeline
 from tui.shell.controller import Context
 
 
 class OwnTimelineTab(TimelineTab):
-    """The tab for a running lab or a replay. `write` saves the files that the user exports."""
+    """The tab for a running lab or a replay. `save_export` saves the files that the user exports."""
 
-    def __init__(self, context: Context, debugger: TimelineHost, write: WriteFile | None) -> None:
+    def __init__(self, context: Context, debugger: TimelineHost, save_export: WriteFile | None) -> None:
         super().__init__(context, debugger)
-        self._write = write
-        self._timeline: OwnTimeline | None = None
+        self.auto_scroll = _PendingMessageAutoScroll(context.store)
+        self._save_export = save_export
+        self._timeline: UserNodesTimeline | None = None
         self._expects_messages = False  # whether the next logged messages are the result of an operator's command
 
     def open(self) -> None:
@@ -43,16 +43,18 @@ class OwnTimelineTab(TimelineTab):
     def collect_trace(self) -> None:
         if self._timeline is None:
             store = self._store
-            self._timeline = OwnTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._write)
+            self._timeline = UserNodesTimeline(
+                lambda: store.view, lambda: store.ui.screen == "timeline", self._save_export
+            )
             store.listen_to_events(self._add_events)
-            self._follow_timeline(self._timeline)
+            self._attach_live_timeline(self._timeline)
 
     def restart_trace(self) -> None:
         if self._timeline is not None:
             self._timeline.restart()
 
     def _load_recording(self, path: str) -> DebugRun:
-        return load_timeline(path, self._write)
+        return load_recorded_timeline(path, self._save_export)
 
     def _add_events(self, events: tuple[Event, ...]) -> None:
         """Add events to the trace, and redraw at once if the user is likely to be expecting their messages."""
@@ -71,13 +73,17 @@ class OwnTimelineTab(TimelineTab):
         if self._timeline is not None:
             self._dashboard.run_in_background(self._timeline.refresh(), "timeline")
 
+
+class _PendingMessageAutoScroll(AutoScroll):
+    """Follows the pending messages, if there are any, instead of the newest row."""
+
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view.
 
-        A selected message stays selected while it is waiting. When it stops waiting, or if the selection is set to
-        follow the end of the timeline, select the first of these that exists:
+        A selected message stays selected while it is pending. Afterwards, or if the selection follows the end of the
+        timeline, select the first of these that exists:
         1. The message at which a breakpoint froze the lab.
-        2. The oldest waiting message.
+        2. The oldest pending message.
         3. The delivery or loss of the previously selected message.
         4. The newest row.
         """
@@ -87,18 +93,18 @@ class OwnTimelineTab(TimelineTab):
         if new_view.branch is old.branch:
             return state
         row = selection.selected_row(old, ui)
-        was_waiting = row is not None and row.kind == HELD
+        was_pending = row is not None and row.kind == HELD
         rows = selection.expand_folds(new_view.branch, state.expanded_folds)
-        if not was_waiting and (state.step != new_view.branch.step_count or state.match_number):
+        if not was_pending and (state.step_override != new_view.branch.step_count or state.match_number):
             return state
-        # Waiting messages are listed last, so their row indexes change whenever rows are added.
-        waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
-        if not waiting:
-            handled = selection.selected_message(old, ui) if was_waiting else 0
+        # Pending messages are listed last, so their row indexes change whenever rows are added.
+        pending = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
+        if not pending:
+            handled = selection.selected_message(old, ui) if was_pending else 0
             index = selection.index_rows(new_view.branch, state.expanded_folds).row_by_message.get(handled)
             if index is not None:
-                return replace(state, row=index, message=handled, step=0)
-            return replace(state, row=max(0, len(rows) - 1), message=0, step=new_view.branch.step_count)
+                return replace(state, row=index, message_id=handled, step_override=0)
+            return replace(state, row=max(0, len(rows) - 1), message_id=0, step_override=new_view.branch.step_count)
         preferred = (selection.selected_message(old, ui), self._store.view.traffic.interception.stopped_at)
-        number = next((number for number in preferred if number in waiting), min(waiting))
-        return replace(state, row=waiting[number], message=number, step=new_view.branch.step_count)
+        number = next((number for number in preferred if number in pending), min(pending))
+        return replace(state, row=pending[number], message_id=number, step_override=new_view.branch.step_count)

@@ -33,8 +33,8 @@ VIEWS = {
     "mended": sample.healed_faults(),
 }
 PANES = (
-    "lanes",
-    "ribbon",
+    "raft_logs",
+    "leaders",
     "progress",
     "why",
     "wave",
@@ -53,9 +53,18 @@ UIS = {
     "plain": UiState(),
     "ascii": UiState(ascii=True),
     "scrolled": ui_state(
-        cursor="n4", order="commit", scroll=9, follow=False, filter="n", rumour=3, fault=17, marked=("n1",)
+        selected_node="n4",
+        order="commit",
+        scroll=9,
+        follow=False,
+        filter="n",
+        rumour_index=3,
+        selected_fault_id=17,
+        marked_nodes=("n1",),
     ),
-    "lost": ui_state(cursor="n99", order="id", scroll=100_000, follow=False, filter="no such line", fault=99),
+    "lost": ui_state(
+        selected_node="n99", order="id", scroll=100_000, follow=False, filter="no such line", selected_fault_id=99
+    ),
 }
 Pane = Callable[[ClusterView, UiState, int, int], list[Row]]
 

@@ -14,7 +14,7 @@ from tui.modes.lab.panes import inspector
 
 
 def told(view: ClusterView, node: str, width: int = 100, height: int = 400) -> str:
-    return joined_text(inspector.rows(view, ui_state(cursor=node), width, height))
+    return joined_text(inspector.rows(view, ui_state(selected_node=node), width, height))
 
 
 def test_stale_leader_is_flagged() -> None:
@@ -28,7 +28,7 @@ def test_stale_leader_is_flagged() -> None:
 
 
 def test_healthy_leader_is_not_flagged() -> None:
-    rows = inspector.rows(sample.split_brain(), ui_state(cursor="n3"), 100, 400)
+    rows = inspector.rows(sample.split_brain(), ui_state(selected_node="n3"), 100, 400)
     assert "leader in term 8, voted for itself" in joined_text(rows)
     assert style_of(rows, "leader in term 8") == "good"
     assert "2 entries not committed" in joined_text(rows)
@@ -51,7 +51,7 @@ def test_peers_show_both_directions_of_suspicion() -> None:
     state = view.nodes["n4"].state
     assert state is not None
     about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.beliefs)
-    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), ui_state(cursor="n4"), 100, 400)
+    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), ui_state(selected_node="n4"), 100, 400)
     assert line_with(rows, "peer ").split() == [
         "peer",
         "φ",
@@ -89,7 +89,7 @@ def test_disk_clock_and_warnings_are_shown() -> None:
 
 
 def test_related_events_are_listed_newest_first() -> None:
-    rows = inspector.rows(sample.split_brain(), ui_state(cursor="n4"), 200, 400)
+    rows = inspector.rows(sample.split_brain(), ui_state(selected_node="n4"), 200, 400)
     text = lines(rows)
     start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
     times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :] if line[0] != " "), strict=True)
@@ -99,7 +99,9 @@ def test_related_events_are_listed_newest_first() -> None:
 
 def event_rows(view: ClusterView, node: str, kind: str) -> list[str]:
     return [
-        line for line in lines(inspector.rows(view, ui_state(cursor=node), 100, 400)) if line.split()[1:2] == [kind]
+        line
+        for line in lines(inspector.rows(view, ui_state(selected_node=node), 100, 400))
+        if line.split()[1:2] == [kind]
     ]
 
 
@@ -135,9 +137,9 @@ def test_events_use_full_width_below_short_peer_table() -> None:
 
 def test_what_does_not_fit_can_be_scrolled_to() -> None:
     view = sample.split_brain()
-    rows = lines(inspector.rows(view, ui_state(cursor="n4"), 80, 12))
+    rows = lines(inspector.rows(view, ui_state(selected_node="n4"), 80, 12))
     assert rows[-1].startswith("… ")
-    below = lines(inspector.rows(view, ui_state(cursor="n4", scroll=10**6), 80, 12))
+    below = lines(inspector.rows(view, ui_state(selected_node="n4", scroll=10**6), 80, 12))
     assert below[-1].endswith("started")
     assert below[0] == rows[0]
 

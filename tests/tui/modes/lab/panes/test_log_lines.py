@@ -9,19 +9,21 @@ from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import lines
 from tui.modes.lab.panes import events, log_lines
-from tui.modes.lab.reducer import LogLineSelected
+from tui.modes.lab.reducer import LogGroupSelected
 from tui.shell import reducer as r
 from tui.state import UiState
 
 
 def chosen(view: ClusterView, place: int) -> UiState:
     """Return a UI state that selects this line of the unfiltered log."""
-    return ui_state(follow=False, line=log_lines.line_keys(log_lines.filtered_groups(view, UiState()))[place])
+    return ui_state(
+        follow=False, selected_group_id=log_lines.group_ids(log_lines.filtered_groups(view, UiState()))[place]
+    )
 
 
 def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
     for by in steps:
-        ui = r.reduce(ui, LogLineSelected(log_lines.key_after_move(log_lines.filtered_groups(view, ui), ui, by)))
+        ui = r.reduce(ui, LogGroupSelected(log_lines.group_id_after_move(log_lines.filtered_groups(view, ui), ui, by)))
     return ui
 
 

@@ -11,7 +11,7 @@ from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
 from tui.modes.debugger.panes import title as time_title
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.debugger.view import EMPTY_DEBUG_VIEW
 from tui.modes.incidents.panes import title as incident_title
 from tui.modes.incidents.view import EMPTY_INCIDENT_VIEW
@@ -70,15 +70,15 @@ def test_long_form_does_not_displace_other_parts() -> None:
         ("live", "1 live"),
         ("raft", "2 raft"),
         ("gossip", "3 gossip"),
-        ("time", "4 timeline"),
+        ("timeline", "4 timeline"),
         ("incidents", "5 incidents"),
         ("run", "5 incidents"),
         ("faults", "6 faults"),
     ],
 )
 def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: int) -> None:
-    ui = ui_state(DebuggerState(source="lab"), screen=screen)
-    if screen == "time":
+    ui = ui_state(DebuggerState(source=RunSource.LIVE, is_timeline_tab=True), screen=screen)
+    if screen == "timeline":
         rows = time_title.rows(EMPTY_DEBUG_VIEW, ui, width, 1)
     else:
         rows = (

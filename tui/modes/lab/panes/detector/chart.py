@@ -22,7 +22,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.outages import Outage
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_long_silence
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_notable_silence
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
@@ -76,7 +76,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if width < LABEL_WIDTH + TIME_COLUMNS_MIN + VALUE_WIDTH or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
         return _render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
     now_us = lab_us(view, view.now_us)
-    axis = build_time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span] * SECOND, width)
+    axis = build_time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span_index] * SECOND, width)
     history = build_history(view, pair, axis.start_us)
     if not history.samples:
         return _render_notice(explain_missing_data(view, pair), ui, width, height)
@@ -168,7 +168,7 @@ def _draw_lane(
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
     # A gap between heartbeats gets a thin line if any detector suspected the peer in it, or if the peer had an outage.
-    long_silences = [silence for silence in history.silences if is_long_silence(history, silence)]
+    long_silences = [silence for silence in history.silences if is_notable_silence(history, silence)]
     for silence in long_silences:
         for column in axis.columns_between(silence.start_us, silence.end_us):
             canvas.put(axis.left_x + column, y, "┄", style)

@@ -1,12 +1,9 @@
-"""Describes the φ (failure detector) chart in sentences, for the Phi screen and for screen readers.
+"""Describes the failure detector chart in sentences, for the text below the chart and for screen readers.
 
-Terms:
-- A *pair* is an observer node and the peer that it monitors.
-- To *convict* a peer is to mark it down. The chart compares four failure detectors, but only the conviction of the
-  *deciding* detector takes effect.
-- A *silence* is the time between two of the peer's heartbeats (see `silences`). It is *long* if any detector convicted
-  the peer during it, or if it is longer than usual and overlaps an outage of the peer, such as a pause.
-- The *narration* is the text with which a screen explains what is happening.
+For example: "n2 is paused and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
+
+The chart shows one node (the observer) monitoring the heartbeats of another (the peer). It compares four detectors, of
+which only the *active* one can mark the peer down. A *silence* is the time between two heartbeats.
 """
 
 from __future__ import annotations
@@ -28,24 +25,23 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the Phi screen's narration, which describes the selected pair's latest long silence.
+    """Describe the selected peer's latest notable silence.
 
-    Return the lab's general narration instead if there is no recent long silence, or if the lab has something more
-    important to report (see `narrator.overrides_screen_narration`).
+    If there is no recent one, or the lab has something more important to report, return the lab's usual text instead.
     """
     pair = selected_pair(view, ui)
     if pair is not None and not narrator.overrides_screen_narration(view):
         since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
         history = build_history(view, pair, since_us)
-        silence = latest_long_silence(history, since_us)
+        silence = latest_notable_silence(history, since_us)
         if silence is not None:
             text = describe_silence(history, pair, silence)
             return fit(wrap_narration(text, "warn", ui, width, height), width, height)
     return narrator.rows(view, ui, width, height)
 
 
-def is_long_silence(history: PairHistory, silence: Silence) -> bool:
-    """Return whether `silence` is long, as defined above. `history` supplies the peer's outages."""
+def is_notable_silence(history: PairHistory, silence: Silence) -> bool:
+    """Return whether any detector suspected the peer, or an outage of the peer made the silence unusually long."""
     if silence.convictions:
         return True
     # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
@@ -53,14 +49,14 @@ def is_long_silence(history: PairHistory, silence: Silence) -> bool:
     return is_unusual and find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us) is not None
 
 
-def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
-    """Return the newest long silence that ended after `since_us`, if any."""
+def latest_notable_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
+    """Return the newest notable silence that ended after `since_us`, if any."""
     recent = (silence for silence in reversed(history.silences) if silence.end_us >= since_us)
-    return next((silence for silence in recent if is_long_silence(history, silence)), None)
+    return next((silence for silence in recent if is_notable_silence(history, silence)), None)
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
-    """Describe a silence, its cause, and after how long each detector convicted the peer, the deciding one first."""
+    """Describe a silence, its cause, and after how long each detector suspected the peer, the active one first."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"
@@ -69,17 +65,17 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
         cause = f"{pair.peer} is {state} and has been silent for {length}."
     else:
         cause = f"{pair.peer} was {state} and silent for {length}."
-    decider = silence.segments[-1].sample.tuning.detector
-    if outage is None and decider in silence.convictions:
+    active_detector = silence.segments[-1].sample.tuning.detector
+    if outage is None and active_detector in silence.convictions:
         cause = f"False suspicion: {cause}"
     convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
     if not convicted:
         return f"{cause} No detector on {pair.observer} {'suspects it yet' if is_ongoing else 'suspected it'}."
     times = {detector: duration(conviction.silence_us) for detector, conviction in convicted}
-    if decider in times:
-        verdict = f"Suspected by {decider} after {times.pop(decider)}."
+    if active_detector in times:
+        verdict = f"Suspected by {active_detector} after {times.pop(active_detector)}."
     else:
-        verdict = f"Not suspected by {decider}{' yet' if is_ongoing else ''}."
+        verdict = f"Not suspected by {active_detector}{' yet' if is_ongoing else ''}."
     others = ", ".join(f"{detector} after {time}" for detector, time in times.items())
     return f"{cause} {verdict}" + (f" Would suspect: {others}." if others else "")
 
@@ -109,7 +105,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
     lines.append(
         f"Time without a heartbeat until suspicion: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
     )
-    if (silence := latest_long_silence(history)) is not None:
+    if (silence := latest_notable_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))
     return [*lines, f"Settings: {tuning.describe()}."]
 

@@ -35,7 +35,7 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     state = ui.of(LabState)
     if not state.observer_node and (pair := most_notable_pair(view)) is not None:
         return pair
-    peer = state.cursor if state.cursor in view.nodes else next(iter(view.nodes))
+    peer = state.selected_node if state.selected_node in view.nodes else next(iter(view.nodes))
     if state.observer_node in view.nodes and state.observer_node != peer:
         return NodePair(state.observer_node, peer)
     return NodePair(default_observer(view, peer), peer)

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from cluster.core.types import Micros
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_long_silence
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_notable_silence
 from tui.modes.lab.panes.detector.silences import PairHistory, SilenceSegment
 from tui.widgets.drawing.canvas import Canvas
 
@@ -55,14 +55,14 @@ class PlotColumn(NamedTuple):
 
     phi_by_detector: dict[str, float]
     threshold: float
-    is_long_silence: bool
+    is_notable_silence: bool
 
 
 def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | None]:
     """Return the values of each column, or None where there is no data."""
     longest: dict[int, tuple[Micros, SilenceSegment, bool]] = {}
     for silence in history.silences:
-        is_notable = is_long_silence(history, silence)
+        is_notable = is_notable_silence(history, silence)
         for segment in silence.segments:
             for column in axis.columns_between(segment.start_us, segment.end_us):
                 column_end_us = axis.start_us + (column + 1) * axis.column_us - 1
@@ -132,7 +132,7 @@ class Plot:
         """
         levels: list[int | None] = []
         for column in self._columns:
-            if column is None or not (is_continuous or column.is_long_silence):
+            if column is None or not (is_continuous or column.is_notable_silence):
                 levels.append(None)
                 continue
             phi = column.phi_by_detector[detector]

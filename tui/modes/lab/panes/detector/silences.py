@@ -1,17 +1,14 @@
-"""Reconstructs the gaps between a node's heartbeats, and computes when each failure detector would mark the node down.
+"""Reconstructs the silences between a node's heartbeats, and computes when each failure detector would mark it down.
 
-The result is the data of the φ (suspicion level) chart. For example: n2 sent no heartbeat to n1 for 3 s, and the
-timeout detector marked n2 down after 1 s. Here n1 is the *observer* and n2 is the *peer*. The gap is a *silence*, and
-marking the peer down is a *conviction*.
+This is the data of the φ (suspicion level) chart. For example: n1, the *observer*, received no heartbeat from n2, the
+*peer*, for 3 s. The timeout detector would *convict* n2 (mark it down) after 1 s of that silence.
 
-The input is the observer's *reports* (`PeerSample`), which arrive a few times per second. Each report lists the
-heartbeat arrivals and the detectors' statistics. All times are on the lab's clock, which accounts for freezes and slow
-motion.
+The input is the `PeerSample` that the observer sends a few times per second. It lists the heartbeat arrivals and the
+detectors' statistics. All times are on the lab's clock, which accounts for freezes and slow motion.
 
 Invariants:
-- Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
-- The observer acts on only one of the detectors. That detector's computed convictions agree with what the observer
-  actually decided.
+- Nothing is extrapolated. There is no data after the last sample, or while the observer was paused or down.
+- The observer acts on only one detector, the *active* one. Its convictions here match the observer's real decisions.
 """
 
 from __future__ import annotations
@@ -27,26 +24,25 @@ from cluster.telemetry.outages import Outage, peer_outages, process_outages
 from cluster.telemetry.view import VERDICTS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
-# A longer gap between two reports means that reports were lost, together with the heartbeat arrivals that they listed.
-REPORT_GAP_MAX_US: Micros = 1_500 * MS
-# Arrival times are rounded, so the observer's decision to convict can appear up to this long after the silence ended.
-VERDICT_SLACK_US: Micros = 10 * MS
+# A longer gap between two samples means that samples were lost, together with the heartbeat arrivals that they listed.
+SAMPLE_GAP_MAX_US: Micros = 1_500 * MS
+# Arrival times are rounded, so the observer's own conviction can be dated up to this long after the silence ended.
+CONVICTION_DELAY_MAX_US: Micros = 10 * MS
 
 
 class SilenceSegment(NamedTuple):
-    """A part of a silence that is computed from one report, `sample`.
+    """The part of a silence that one `sample` covers. The detectors' statistics change with every sample.
 
     Attributes:
-        silent_since_us: The time from which the observer measures the silence. It is the last heartbeat's arrival plus
-            the time for which the observer has been paused since.
-        ends_with_report: True if the segment ends when the report was taken, false if it ends with a heartbeat.
+        silent_since_us: The arrival of the last heartbeat, moved later by any time that the observer spent paused.
+        ends_at_sample: True if the segment ends when the sample was taken, false if it ends with a heartbeat.
     """
 
     start_us: Micros
     end_us: Micros
     silent_since_us: Micros
     sample: PeerSample
-    ends_with_report: bool
+    ends_at_sample: bool
 
 
 class Conviction(NamedTuple):
@@ -57,7 +53,7 @@ class Conviction(NamedTuple):
 
 
 class Silence(NamedTuple):
-    """The time from one heartbeat to the next. An ongoing silence ends at the last report.
+    """The time from one heartbeat to the next. An ongoing silence ends at the last sample.
 
     `convictions` has an entry for each detector that convicted the peer in this time.
     """
@@ -95,12 +91,12 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
     """Return the pair's history. With `since_us`, omit the silences that ended well before that time."""
     samples = peer_samples(view, *pair)
     if since_us is not None:
-        samples = [sample for sample in samples if sample.lab_us >= since_us - REPORT_GAP_MAX_US] or samples[-1:]
+        samples = [sample for sample in samples if sample.lab_us >= since_us - SAMPLE_GAP_MAX_US] or samples[-1:]
     observer_outages = _to_lab_time(view, process_outages(view, pair.observer))
     silences = [
         Silence(segments, _find_convictions(segments)) for segments in _split_into_silences(samples, observer_outages)
     ]
-    silences = _drop_unconfirmed_convictions(view, pair, silences)
+    silences = _clear_spurious_convictions(view, pair, silences)
     return PairHistory(samples, silences, _to_lab_time(view, peer_outages(view, *pair)), observer_outages)
 
 
@@ -110,14 +106,18 @@ def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us:
     return next((each for each in overlapping if not each.ended_us or each.ended_us > start_us), None)
 
 
-def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Clear the convictions of each silence in which the computation convicts the peer but the observer did not."""
-    # The two disagree when the observer is starved of CPU time, because it excludes its own pauses from the silence. If
-    # a heartbeat arrives before the next report, the pause appears in no report. `_find_convictions` then overestimates
+def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
+    """Remove the convictions that result from overestimating a silence.
+
+    A silence was overestimated if the active detector convicts here, but did not on the observer. All detectors use the
+    same estimate, so all of that silence's convictions are removed.
+    """
+    # This happens when the observer is starved of CPU time, because it excludes its own pauses from the silence. If
+    # a heartbeat arrives before the next sample, the pause appears in no sample. `_find_convictions` then overestimates
     # the silence and computes a conviction that never happened.
     is_complete = len(view.verdicts) < VERDICTS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
-    verdicts_us = [
+    reported_convictions_us = [
         lab_us(view, verdict.at_us)
         for verdict in view.verdicts
         if verdict.convicted and (verdict.observer, verdict.subject) == pair
@@ -128,7 +128,10 @@ def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: l
             silence.segments[-1].sample.tuning.detector in silence.convictions
             and silence.start_us >= known_since_us
             and all(segment.sample.alive for segment in silence.segments)
-            and not any(silence.start_us < at_us <= silence.end_us + VERDICT_SLACK_US for at_us in verdicts_us)
+            and not any(
+                silence.start_us < at_us <= silence.end_us + CONVICTION_DELAY_MAX_US
+                for at_us in reported_convictions_us
+            )
         )
 
     return [Silence(silence.segments, {}) if is_unconfirmed(silence) else silence for silence in silences]
@@ -173,11 +176,11 @@ def _split_into_silences(
 
 
 def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: Sequence[Outage]) -> bool:
-    """Return whether the observer ran throughout the time between two reports, and reported every heartbeat in it."""
+    """Return whether the observer ran throughout the time between two samples, and reported every heartbeat in it."""
     return (
         previous.epoch == sample.epoch
         and previous.silence_us != NO_HEARTBEAT
-        and sample.lab_us - previous.lab_us <= REPORT_GAP_MAX_US
+        and sample.lab_us - previous.lab_us <= SAMPLE_GAP_MAX_US
         and len(sample.arrivals_us) < ARRIVALS_MAX
         and find_overlapping_outage(observer_outages, previous.lab_us, sample.lab_us) is None
     )
@@ -190,8 +193,8 @@ def _find_convictions(segments: Sequence[SilenceSegment]) -> dict[str, Convictio
         sample = segment.sample
         silence_us = segment.end_us - segment.silent_since_us
         limits_us = dict(zip(DETECTORS, sample.silence_limits_us, strict=True))
-        decider = sample.tuning.detector
-        if segment.ends_with_report and sample.alive and limits_us[decider] <= silence_us:
+        active_detector = sample.tuning.detector
+        if segment.ends_at_sample and sample.alive and limits_us[active_detector] <= silence_us:
             continue  # the observer suspends all convictions for a moment after its own pause
         # The first segment may be all that is left of a silence that began before the history.
         earliest_us = segment.start_us - segment.silent_since_us if index else 0
@@ -199,6 +202,6 @@ def _find_convictions(segments: Sequence[SilenceSegment]) -> dict[str, Convictio
             if limit_us <= silence_us and detector not in convictions:
                 after_us = max(limit_us, earliest_us)
                 convictions[detector] = Conviction(segment.silent_since_us + after_us, after_us)
-        if segment.ends_with_report and not sample.alive:  # a conviction outlasts a change to more lenient settings
-            convictions.setdefault(decider, Conviction(segment.end_us, silence_us))
+        if segment.ends_at_sample and not sample.alive:  # a conviction outlasts a change to more lenient settings
+            convictions.setdefault(active_detector, Conviction(segment.end_us, silence_us))
     return convictions

@@ -39,8 +39,8 @@ INJECT_HINT: Row = (
 def selected_fault_id(view: ClusterView, ui: UiState) -> int:
     """Return the id of the selected fault, else of the newest active fault, else 0."""
     state = ui.of(LabState)
-    if state.fault in view.faults:
-        return state.fault
+    if state.selected_fault_id in view.faults:
+        return state.selected_fault_id
     return max(view.faults, default=0)
 
 

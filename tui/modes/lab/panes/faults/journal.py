@@ -12,7 +12,8 @@ from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup
-from tui.modes.lab.panes.log_lines import filtered_groups, selected_index, server_name_width
+from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
+from tui.modes.lab.panes.reporters import server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, join_names, width_of, wrap_to_rows
 

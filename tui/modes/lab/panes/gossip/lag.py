@@ -1,10 +1,7 @@
 """The LAG pane: a matrix that shows how far behind each node's copy of every other node's gossip state is.
 
-A node's gossip state is a heartbeat counter and a set of versioned keys. Each node reports its copies to the dashboard.
-For example, if n1 has heartbeat 90 for n2 while the newest reported copy has 100, then the *lag* in row n1, column n2
-is 10. The row's node is the *observer*, and the column's node is the *subject*.
-
-A node's *generation* increases each time it restarts. Heartbeats are comparable only within one generation.
+For example, 10 in row n1 (the *observer*) and column n2 (the *subject*) means that n1's copy of n2's state is 10
+heartbeats old. `lag_table` computes the values.
 
 Invariant: an observer without a current report, such as a paused node, is hatched and never shown as zero lag.
 """
@@ -13,12 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import NamedTuple
 
 from cluster.core.types import NodeId
-from cluster.telemetry.events import NodeState
-from cluster.telemetry.memoize import memoize_last_per_node
-from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
@@ -29,6 +22,16 @@ from tui.modes.lab.panes.gossip.columns import (
     nodes_by_column,
     render_column_headings,
 )
+from tui.modes.lab.panes.gossip.lag_table import (
+    NEVER_SEEN,
+    NO_DATA,
+    OLD_GENERATION,
+    OLD_KEYS,
+    SELF,
+    LagTable,
+    compute_lag_table,
+    find_largest_lag,
+)
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_into_lines, wrap_to_rows
@@ -36,34 +39,9 @@ from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_in
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
 BAD_HEARTBEATS = 20
-# Nodes report at different times, normally up to 250 ms apart, which would make an older report appear to lag. The
-# computation compensates for a time difference of at most this constant.
-REPORT_AGE_MAX_US = 500_000
-# Values that a cell can hold instead of a lag. Larger is worse, so a cell that covers several nodes shows the maximum.
-OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
-OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
-NEVER_SEEN = 1_000_002  # the observer has never seen the subject
-NO_DATA = -2  # the observer has no current report
-SELF = -1  # the observer is the subject
 FOOTER_ROWS_MAX = 7
 FOOTER_ROWS_WHEN_FULL = 3  # the footer's height if the pane has no row to spare
 SPECIAL_VALUE_SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER_SEEN: "?", NO_DATA: "╱", SELF: "\\"}
-
-
-# The newest reported copy of a subject's state: (generation, heartbeat, key version, report time).
-# It is a plain tuple for speed, because each frame compares every pair of nodes.
-NewestState = tuple[int, int, int, int]
-_UNKNOWN_HEARTBEAT = (-1, -1, 0)
-# Maps an observer and a subject to the lag in heartbeats, or to a special cell value.
-LagTable = dict[NodeId, dict[NodeId, int]]
-
-
-class LargestLag(NamedTuple):
-    """The observer and the subject with the largest lag. `heartbeats` is that lag, or 0 if no node lags."""
-
-    heartbeats: int
-    observer: NodeId
-    subject: NodeId
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -75,7 +53,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     layout = lay_out_columns(view, nodes, max(4, width - label))
     head = render_column_headings(layout, label) if height >= 5 else []
     separator_rows = len(layout.sides) - 1 if height >= 12 else 0
-    table = _lag_by_observer(view)
+    table = compute_lag_table(view)
     free_rows = height - len(head) - separator_rows
     # Shrink the footer if that avoids pooling the matrix.
     spare = free_rows - len(nodes)
@@ -107,60 +85,6 @@ def _observers_by_row(layout: ColumnLayout, free_rows: int) -> list[tuple[NodeId
         observers_per_row += 1
 
 
-def _lag_by_observer(view: ClusterView) -> LagTable:
-    """Compute the lag of every pair of nodes. Omit the observers that have no current report."""
-    newest = _newest_reports(view)
-    interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
-    table: LagTable = {}
-    for name, node in view.nodes.items():
-        state = node.state
-        if state is None or node.process != "up" or view.now_us - state.at_us > STATE_AGE_MAX_US:
-            continue
-        row: dict[NodeId, int] = {}
-        for belief in state.beliefs:
-            subject = belief.node
-            generation, heartbeat, version, at_us = newest[subject]
-            if belief.generation != generation:
-                row[subject] = OLD_GENERATION if belief.generation else NEVER_SEEN
-                continue
-            behind = heartbeat - belief.heartbeat
-            # Heartbeats that were sent between the observer's report and the newest report do not count as lag.
-            if behind and at_us > state.at_us:
-                behind = max(0, behind - min(at_us - state.at_us, REPORT_AGE_MAX_US) // interval - 1)
-            row[subject] = OLD_KEYS if behind <= 1 and belief.version < version else behind
-        table[name] = row
-    return table
-
-
-def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
-    """Map each subject to the newest copy of its state that any node has reported."""
-    reports = [node.state for node in view.nodes.values() if node.state is not None]
-    nodes = tuple(view.nodes)
-    # If several reports contain the newest heartbeat, the report time is that of the earliest one.
-    heartbeats = zip(*(_reported_heartbeats(state, nodes) for state in reports), strict=True)
-    # Within a generation, the newest heartbeat and the newest keys may be in different reports.
-    versions = zip(*(_reported_key_versions(state, nodes) for state in reports), strict=True)
-    maxima = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
-    return {
-        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in maxima
-    }
-
-
-@memoize_last_per_node
-def _reported_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
-    """Return the generation, the heartbeat and the negated report time that a node reports for each of `nodes`."""
-    # The negation makes `max` prefer earlier reports.
-    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
-    return tuple([known.get(node, _UNKNOWN_HEARTBEAT) for node in nodes])
-
-
-@memoize_last_per_node
-def _reported_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
-    """Return the generation and the key version that a node reports for each of `nodes`."""
-    known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
-    return tuple([known.get(node, _UNKNOWN_HEARTBEAT[:2]) for node in nodes])
-
-
 def _render_observer_row(
     view: ClusterView,
     ui: UiState,
@@ -169,7 +93,7 @@ def _render_observer_row(
     layout: ColumnLayout,
     label_width: int,
 ) -> list[Span]:
-    is_selected = ui.of(LabState).cursor in observers
+    is_selected = ui.of(LabState).selected_node in observers
     name = observers[0] if len(observers) == 1 else f"{observers[0]}+"
     letter = side_letter(view.nodes[observers[0]].side)
     spans: list[Span] = [("▸" if is_selected else " ", "cursor")]
@@ -236,28 +160,9 @@ def _render_footer(
     return rows
 
 
-def find_largest_lag(view: ClusterView) -> LargestLag:
-    """Return the largest lag between any two nodes."""
-    return _find_largest_in_table(_lag_by_observer(view))
-
-
-def _find_largest_in_table(table: LagTable) -> LargestLag:
-    worst = 0
-    observer = ""
-    subject = ""
-    for name, row in table.items():
-        numbers = [behind for behind in row.values() if behind < OLD_KEYS]
-        row_max = max(numbers, default=0)
-        if row_max > worst:
-            worst = row_max
-            observer = name
-            subject = next(other for other, behind in row.items() if behind == row_max)
-    return LargestLag(worst, observer, subject)
-
-
 def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> Span:
     """Return a sentence about the largest lag, and its style."""
-    worst, observer, subject = _find_largest_in_table(table)
+    worst, observer, subject = find_largest_lag(table)
     if worst < WARN_HEARTBEATS:
         long_text = "All nodes are up to date, apart from reporting delay."
         return long_text if width >= len(long_text) else "All nodes are up to date.", "good"

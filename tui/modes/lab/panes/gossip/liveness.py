@@ -69,7 +69,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = _render_heading(view, all_views, width)
     free_rows = height - len(lines) - bool(unsuspected)
     focus = next(
-        (index for index, group in enumerate(groups) if any(each.subject == ui.of(LabState).cursor for each in group)),
+        (
+            index
+            for index, group in enumerate(groups)
+            if any(each.subject == ui.of(LabState).selected_node for each in group)
+        ),
         0,
     )
     sentences = [
@@ -109,7 +113,7 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
             f"seen alive by {join_names(first.seen_alive_by, max(3, width // 16)) if len(group) == 1 else 'the others'}"
         )
     state = display_states(view)[first.subject] if len(group) == 1 else ""
-    prefix = ("▸" if ui.of(LabState).cursor in subjects else " ") + (
+    prefix = ("▸" if ui.of(LabState).selected_node in subjects else " ") + (
         f"{node_glyph(state, ui.ascii)} " if state else "  "
     )
     text = f"{names} ({_describe_actual_state(view, first.subject)}): {', '.join(parts)}"

@@ -70,7 +70,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
         return fit(_render_no_rumour_hint(view, ui, width), width, height, ascii=ui.ascii)
-    spread = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
+    spread = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour_index), len(view.rumours) - 1)])
     nodes = sorted_by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
@@ -136,7 +136,7 @@ def _render_title(view: ClusterView, ui: UiState, spread: RumourSpread, width: i
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
     if len(view.rumours) > 1:
-        index = min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1) + 1
+        index = min(max(0, ui.of(LabState).rumour_index), len(view.rumours) - 1) + 1
         spans += [
             (f" · {index} of {len(view.rumours)}  ", "dim"),
             ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),

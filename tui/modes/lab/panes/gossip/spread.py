@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from cluster.telemetry.roster import current_observers
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS, find_largest_lag
+from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS
+from tui.modes.lab.panes.gossip.lag_table import compute_lag_table, find_largest_lag
 from tui.modes.lab.panes.gossip.liveness import count_live_sets
 from tui.modes.lab.panes.gossip.rumour_rounds import RumourSpread, group_by_round
 from tui.state import Row, Span, UiState
@@ -47,7 +48,7 @@ def _render_membership_row(view: ClusterView) -> Row:
 
 
 def _render_lag_row(view: ClusterView) -> Row:
-    heartbeats, observer, subject = find_largest_lag(view)
+    heartbeats, observer, subject = find_largest_lag(compute_lag_table(view))
     if heartbeats < WARN_HEARTBEATS:
         return _render_labelled_row("heartbeats", ("up to date", "good"))
     age = duration(heartbeats * view.lab.gossip_interval_us if view.lab is not None else 0)

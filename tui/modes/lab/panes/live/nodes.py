@@ -62,7 +62,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     columns = _columns_that_fit(width, spell_roles=spell_roles)
     heading = _render_heading(columns, ui, spell_roles=spell_roles)
     body = _render_node_rows(view, ui, shown, columns, width, spell_roles=spell_roles)
-    focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).cursor), 0)
+    focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).selected_node), 0)
     available = max(1, height - 1)
     if len(body) <= available or available == 1:
         return fit([heading, *(body[y][1] for y in window_around(len(body), focus, available))], width, height)
@@ -168,8 +168,8 @@ def _render_node_rows(
         if grouped and node.side != side:
             side = node.side
             body.append(("", _render_side_heading(view, ui, states, side, width)))
-        is_selected = name == state.cursor
-        marked = name in state.marked
+        is_selected = name == state.selected_node
+        marked = name in state.marked_nodes
         style = (
             "cursor" if is_selected else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
         )

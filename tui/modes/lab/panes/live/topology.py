@@ -130,9 +130,9 @@ def _draw_node(
     lab_state = ui.of(LabState)
     x = min(position[0], canvas.width - (1 if numbers_only else 1 + len(node)))
     canvas.put(x, position[1], node_glyph(state, ui.ascii), state)
-    if node == lab_state.cursor:
+    if node == lab_state.selected_node:
         style = "cursor"
-    elif node in lab_state.marked:
+    elif node in lab_state.marked_nodes:
         style = "marked"
     else:
         style = side_style(view.nodes[node].side)

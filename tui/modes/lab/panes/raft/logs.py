@@ -1,13 +1,10 @@
 """The RAFT LOGS pane: shows the voters' logs one above the other, so that differences between them stand out.
 
 Each voter has one row, its *lane*. Each log entry is drawn as the last digit of its term. For example, `1122┃2` is a
-log with two entries from term 1 and three from term 2. The commit mark `┃` follows the last committed entry, and shifts
-the later entries one cell to the right. An entry that conflicts with the current leader's log is drawn as `!`.
+log with two entries from term 1 and three from term 2, of which the first four are committed. An entry that conflicts
+with the current leader's log is drawn as `!`.
 
-The lanes show the same range of log indexes, the *window*. The exception is a log that is too far behind to appear in
-the window: its lane shows the log's last entries, its *tail*.
-
-During a network partition, the lanes can be grouped by *side*: a set of nodes that can still reach each other.
+All lanes show the same range of log indexes, the *window*. A log that ends before the window shows its last entries.
 """
 
 from __future__ import annotations
@@ -27,9 +24,9 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-# A lane shows the tail if the window has none of the log's committed entries, and at most this many uncommitted ones.
-VISIBLE_ENTRIES_MIN = 4
-TAIL_ENTRIES = 8  # the length of the tail
+LAGGING_LOG_ENTRIES = 8  # the number of entries shown for a log that ends before the window
+# A log also counts as ending before the window if the window has only uncommitted entries of it, at most this many.
+LAGGING_OVERLAP_MAX = 4
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
 HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}
@@ -43,7 +40,7 @@ class _Layout(NamedTuple):
         first_index: The first log index in the window.
         status_columns: The key and the width of each status column that fits.
         display_states: Each node's role or process state, which selects its glyph.
-        progress: Each voter's replication progress, as tracked by the leader on its side.
+        progress: Each voter's replication progress, as tracked by the leader on its side of a partition.
     """
 
     label_width: int
@@ -53,6 +50,12 @@ class _Layout(NamedTuple):
     display_states: dict[NodeId, str]
     leader: NodeState | None
     progress: dict[NodeId, PeerProgress]
+
+
+class _SideSeparator(NamedTuple):
+    """The line above the lanes of one side of a network partition."""
+
+    side: int
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -65,10 +68,15 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     axis = _render_axis(layout)[: 2 if height >= 7 else 1]
     legend = _render_legend(view, width, ascii=ui.ascii) if height >= 4 else []
     free_rows = height - len(axis) - len(legend)
-    lines = _lanes_in_order(view, ui, voters)
-    focus = lines.index(state.cursor) if state.cursor in lines else 0
+    lines = _lanes_and_separators(view, ui, voters)
+    focus = lines.index(state.selected_node) if state.selected_node in lines else 0
     shown = window_around(len(lines), focus, free_rows)
-    lane_rows = [_render_lane_or_separator(view, ui, lines[index], layout) for index in shown]
+    lane_rows = [
+        _render_side_separator(view, line.side, layout)
+        if isinstance(line, _SideSeparator)
+        else _render_lane(view, ui, line, layout)
+        for line in (lines[index] for index in shown)
+    ]
     if len(shown) < len(lines) and legend:
         hidden = sum(isinstance(line, str) for line in lines) - sum(isinstance(lines[p], str) for p in shown)
         short = _render_legend(view, 0, ascii=ui.ascii)
@@ -128,8 +136,8 @@ def _render_axis(layout: _Layout) -> list[list[Span]]:
     return heads
 
 
-def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | int]:
-    """Return what each row shows, from top to bottom: a node ID for a lane, or a side's number for its separator."""
+def _lanes_and_separators(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | _SideSeparator]:
+    """Return the voters from top to bottom. If they are sorted by partition side, separate the sides."""
     lab_state = ui.of(LabState)
     states = {v: view.nodes[v].state for v in voters}
 
@@ -142,26 +150,16 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
         return state.term if state is not None and state.role == "leader" else -1
 
     nodes = sorted_by_number(voters)
-    lines: list[NodeId | int] = []
+    lines: list[NodeId | _SideSeparator] = []
     if lab_state.order != "side":
         ordered = nodes if lab_state.order == "id" else sorted(nodes, key=commit, reverse=True)
         return [*ordered]
     for side in sorted({view.nodes[v].side for v in nodes}):
         if lines:
-            lines.append(side)
+            lines.append(_SideSeparator(side))
         side_voters = sorted((v for v in nodes if view.nodes[v].side == side), key=leader_term, reverse=True)
         lines.extend(side_voters)
     return lines
-
-
-def _render_lane_or_separator(
-    view: ClusterView, ui: UiState, node_or_side: NodeId | int, layout: _Layout
-) -> list[Span]:
-    return (
-        _render_side_separator(view, node_or_side, layout)
-        if isinstance(node_or_side, int)
-        else _render_lane(view, ui, node_or_side, layout)
-    )
 
 
 def _render_side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]:
@@ -184,9 +182,9 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     if state is None:
         spans.append(("no report yet"[: layout.entry_count], "dim"))
     elif state.last_index < layout.first_index or (
-        state.commit < layout.first_index and state.last_index < layout.first_index + VISIBLE_ENTRIES_MIN
+        state.commit < layout.first_index and state.last_index < layout.first_index + LAGGING_OVERLAP_MAX
     ):
-        spans += _render_log_tail(state, layout, ascii=ui.ascii)
+        spans += _render_lagging_log(state, layout, ascii=ui.ascii)
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
@@ -203,15 +201,17 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     return spans
 
 
-def _render_log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
-    """Draw the tail of a log that is too far behind to appear in the window."""
+def _render_lagging_log(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
+    """Draw the last entries of a log that ends before the window."""
     if not state.last_index:
         return [("empty log"[: layout.entry_count], "dim")]
     where = f" ends at {state.last_index}"
-    if layout.entry_count < TAIL_ENTRIES + len(where) + 3:
+    if layout.entry_count < LAGGING_LOG_ENTRIES + len(where) + 3:
         return [(f"←{where}"[: layout.entry_count], "dim")]
-    first = max(1, state.last_index - TAIL_ENTRIES + 1)
-    entries = render_entries(state, first, TAIL_ENTRIES + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
+    first = max(1, state.last_index - LAGGING_LOG_ENTRIES + 1)
+    entries = render_entries(
+        state, first, LAGGING_LOG_ENTRIES + 1, first_overwritten_index(state, layout.leader), ascii=ascii
+    )
     return [("← ", "dim"), *entries, (where, "dim")]
 
 
@@ -222,8 +222,8 @@ def _pad_to_column(text: str, column_width: int) -> str:
 def _render_lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
     lab_state = ui.of(LabState)
     state = layout.display_states[node.node]
-    is_selected = node.node == lab_state.cursor
-    marked = node.node in lab_state.marked
+    is_selected = node.node == lab_state.selected_node
+    marked = node.node in lab_state.marked_nodes
     spans: list[Span] = [
         (("▸" if is_selected else "•" if marked else " ") + " ", "cursor" if is_selected else "marked")
     ]

@@ -13,7 +13,7 @@ from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import build_history
 
-UI = ui_state(cursor="n2", observer_node="n1")
+UI = ui_state(selected_node="n2", observer_node="n1")
 WIDTH = chart.LABEL_WIDTH + 80 + chart.VALUE_WIDTH  # 100 ms per column
 
 

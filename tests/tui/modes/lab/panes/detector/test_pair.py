@@ -6,7 +6,7 @@ from tests.tui.sample_heartbeats import at, conviction, process, view_of
 from tests.tui.sample_raft_gossip import cut
 from tui.modes.lab.panes.detector.pair import selected_pair
 
-AUTO = ui_state(cursor="n2")
+AUTO = ui_state(selected_node="n2")
 
 
 def test_quiet_cluster_shows_the_selected_node_as_the_peer() -> None:
@@ -40,6 +40,6 @@ def test_burst_of_false_suspicions_does_not_switch_the_pair() -> None:
 
 def test_manual_selection_ignores_outages_and_never_pairs_a_node_with_itself() -> None:
     view = view_of([process(1000, "n3", "paused")])
-    assert selected_pair(view, ui_state(cursor="n1", observer_node="n2")) == ("n2", "n1")
-    assert selected_pair(view, ui_state(cursor="n2", observer_node="n2")) == ("n1", "n2")
-    assert selected_pair(view, ui_state(cursor="n2", observer_node="n9")) == ("n1", "n2")
+    assert selected_pair(view, ui_state(selected_node="n1", observer_node="n2")) == ("n2", "n1")
+    assert selected_pair(view, ui_state(selected_node="n2", observer_node="n2")) == ("n1", "n2")
+    assert selected_pair(view, ui_state(selected_node="n2", observer_node="n9")) == ("n1", "n2")

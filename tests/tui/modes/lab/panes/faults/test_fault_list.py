@@ -48,16 +48,16 @@ def test_selected_fault_shows_how_it_ends() -> None:
         "Affects n12. Active until you heal it (h), undo it (u) or stop the lab. In-memory state is not restored."
         in crash
     )
-    pause = joined_text(fault_list.rows(view, ui_state(fault=18), 118, 20))
+    pause = joined_text(fault_list.rows(view, ui_state(selected_fault_id=18), 118, 20))
     assert "Affects n11. Entered as “pause n11 5s”. Expires in 4.5 s" in pause
 
 
 def test_selection_falls_back_to_newest_fault() -> None:
     view = sample.split_brain()
     assert fault_list.selected_fault_id(view, UiState()) == 19
-    assert fault_list.selected_fault_id(view, ui_state(fault=17)) == 17
-    assert fault_list.selected_fault_id(view, ui_state(fault=5)) == 19
-    assert fault_list.selected_fault_id(sample.healthy(), ui_state(fault=3)) == 0
+    assert fault_list.selected_fault_id(view, ui_state(selected_fault_id=17)) == 17
+    assert fault_list.selected_fault_id(view, ui_state(selected_fault_id=5)) == 19
+    assert fault_list.selected_fault_id(sample.healthy(), ui_state(selected_fault_id=3)) == 0
 
 
 def test_past_fault_shows_outcome_and_residue() -> None:
@@ -69,6 +69,6 @@ def test_past_fault_shows_outcome_and_residue() -> None:
 
 
 def test_hidden_faults_are_counted() -> None:
-    rows = fault_list.rows(sample.split_brain(), ui_state(fault=17), 80, 3)
+    rows = fault_list.rows(sample.split_brain(), ui_state(selected_fault_id=17), 80, 3)
     assert "1 not shown" in lines(rows)[0]
     assert any("#17" in line for line in lines(rows))

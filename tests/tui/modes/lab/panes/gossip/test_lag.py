@@ -6,6 +6,7 @@ import pytest
 
 from cluster.telemetry.events import Belief
 from cluster.telemetry.fold import fold, fold_all
+from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
@@ -22,7 +23,7 @@ def row_of(view: ClusterView, observer: str, width: int = 80) -> str:
     """The observer's row; the heading above names it too."""
     found = [
         line
-        for line in lines(lag.rows(view, ui_state(cursor=""), width, 20))
+        for line in lines(lag.rows(view, ui_state(selected_node=""), width, 20))
         if line.lstrip().startswith(f"{observer} ")
     ]
     return next(line for line in found if not all(word.startswith("n") for word in line.split()))
@@ -61,7 +62,7 @@ def test_report_age_is_discounted_up_to_a_limit() -> None:
 
 
 def test_an_observer_that_cannot_report_is_hatched() -> None:
-    rows = lag.rows(sample.no_leader(), ui_state(cursor=""), 80, 20)
+    rows = lag.rows(sample.no_leader(), ui_state(selected_node=""), 80, 20)
     assert "╱╱╱╱" in line_with(rows, " n5 ")
     assert "·" not in line_with(rows, " n5 ")
     assert style_of(rows, "╱╱╱╱") == "nodata"
@@ -72,7 +73,7 @@ def test_silent_observer_has_no_data() -> None:
     state = view.nodes["n2"].state
     assert state is not None
     others = [node.state for node in view.nodes.values() if node.node != "n2" and node.state is not None]
-    later = view.now_us + lag.STATE_AGE_MAX_US + 1
+    later = view.now_us + STATE_AGE_MAX_US + 1
     view = fold_all(view, [sample.replace(state, at_us=later) for state in others])
     assert "╱" in row_of(view, "n2")
 

@@ -20,7 +20,7 @@ def test_converged_cluster_takes_one_line() -> None:
 
 
 def test_partition_shows_two_membership_views() -> None:
-    rows = liveness.rows(sample.split_brain(), ui_state(cursor="n4"), 120, 20)
+    rows = liveness.rows(sample.split_brain(), ui_state(selected_node="n4"), 120, 20)
     text = joined_text(rows)
     assert text.startswith("2 membership views across 10 running nodes, 12 nodes disputed")
     assert "n1, n2, n3, n5, n6, n7 and n8 (up, side A): suspected by n4, n9 and n10, seen alive by the others" in text

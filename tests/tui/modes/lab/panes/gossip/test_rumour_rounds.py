@@ -85,8 +85,8 @@ def test_idle_rounds_are_omitted_in_short_pane() -> None:
 def test_rumors_are_selected_newest_first() -> None:
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
     assert "“newer” from n1" in joined_text(rumour_rounds.rows(view, UiState(), 80, 12))
-    assert "“older” from n3" in joined_text(rumour_rounds.rows(view, ui_state(rumour=1), 80, 12))
-    assert "2 of 2" in joined_text(rumour_rounds.rows(view, ui_state(rumour=9), 80, 12))
+    assert "“older” from n3" in joined_text(rumour_rounds.rows(view, ui_state(rumour_index=1), 80, 12))
+    assert "2 of 2" in joined_text(rumour_rounds.rows(view, ui_state(rumour_index=9), 80, 12))
 
 
 def test_without_a_rumour_it_says_how_to_start_one() -> None:

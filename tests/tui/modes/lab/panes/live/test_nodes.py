@@ -55,18 +55,18 @@ def test_duration_is_omitted_rather_than_truncated(width: int, said: str) -> Non
 @pytest.mark.parametrize("ascii", [False, True])
 def test_roles_are_spelled_out_in_a_small_cluster(ascii: bool) -> None:
     view = views.build(views.ClusterSpec(count=6, roles={"n1": "candidate"}, paused=("n4",), dead=("n5",)))
-    heading, *table = lines(rows(view, ui_state(cursor="", ascii=ascii), 48, 8))
+    heading, *table = lines(rows(view, ui_state(selected_node="", ascii=ascii), 48, 8))
     assert heading.split() == ["node", "role", "term", "commit", "fault"]
     assert [line.split()[2] for line in table] == ["candidate", "follower", "leader", "paused", "down", "observer"]
 
 
 @pytest.mark.parametrize(("nodes", "width"), [(5, 47), (17, 120)], ids=["narrow pane", "many nodes"])
 def test_roles_fall_back_to_letters(nodes: int, width: int) -> None:
-    assert line_with(rows(views.healthy(nodes), ui_state(cursor=""), width, 20), " n3 ").split()[1] == "★L"
+    assert line_with(rows(views.healthy(nodes), ui_state(selected_node=""), width, 20), " n3 ").split()[1] == "★L"
 
 
 def test_hidden_nodes_are_counted() -> None:
-    shown = ["".join(text for text, _ in row).strip() for row in rows(fifty(), ui_state(cursor="n1"), 44, 12)]
+    shown = ["".join(text for text, _ in row).strip() for row in rows(fifty(), ui_state(selected_node="n1"), 44, 12)]
     assert shown[-1] == "… 40 more"
     assert len(shown) == 12
 

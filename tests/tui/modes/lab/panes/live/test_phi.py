@@ -11,14 +11,14 @@ from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
 from tests.tui.row_text import lines, style_of
 from tests.tui.sample_views import NOW, healthy
-from tui.modes.lab.panes.live.phi import SHADES, SHADES_ASCII, rows, suspicion_level
+from tui.modes.lab.panes.live.phi import SHADES, SHADES_ASCII, phi_level, rows
 from tui.state import Row, UiState
 
 
 @pytest.mark.parametrize("shapes", [SHADES, SHADES_ASCII])
 @pytest.mark.parametrize(("phi_tenths", "convicted"), [(79, False), (80, True), (990, True)])
 def test_suspected_cell_has_a_distinct_glyph(shapes: tuple[str, ...], phi_tenths: int, convicted: bool) -> None:
-    assert (shapes[suspicion_level(phi_tenths, 8.0)] == shapes[-1]) is convicted
+    assert (shapes[phi_level(phi_tenths, 8.0)] == shapes[-1]) is convicted
 
 
 @pytest.mark.parametrize(

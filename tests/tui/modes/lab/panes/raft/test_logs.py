@@ -118,7 +118,7 @@ def test_lanes_follow_sort_order() -> None:
 
 def test_selected_lane_is_visible_and_hidden_lanes_are_counted() -> None:
     view = sample.fifty(50)
-    rows = logs.rows(view, ui_state(cursor="n41"), 118, 12)
+    rows = logs.rows(view, ui_state(selected_node="n41"), 118, 12)
     assert line_with(rows, "n41").startswith("▸")
     assert "41 voters not shown" in lines(rows)[-1]
 

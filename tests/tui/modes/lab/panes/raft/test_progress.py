@@ -14,7 +14,7 @@ from tui.state import UiState
 
 
 def test_lag_is_counted_from_the_leaders_last_entry() -> None:
-    rows = progress.rows(sample.split_brain(), ui_state(cursor="n7"), 118, 20)
+    rows = progress.rows(sample.split_brain(), ui_state(selected_node="n7"), 118, 20)
     line = line_with(rows, "▸n7")
     assert line.split()[2:5] == ["1198", "1199", "8"]
     assert "✓" not in line

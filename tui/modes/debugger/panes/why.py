@@ -28,7 +28,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
-    selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
+    selected = min(selection.debugger_state(ui).why_index, len(entries) - 1)
     lines: list[Row] = [((view.command, "accent"),)] if view.command else []
     focus = 0
     for index, (prefix, text) in enumerate(entries):

@@ -1,0 +1,41 @@
+"""`DebugTarget`: the interface through which the debugger screen uses a simulation, a recording or a live cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+import msgspec
+
+from tui.modes.debugger.view import DebugView
+
+
+class Destination(msgspec.Struct, frozen=True):
+    """The position to select after a command.
+
+    It is the last row if `is_newest_row` is true. Otherwise, it is `step` and the message ID `message` (0 for none).
+    """
+
+    step: int
+    message: int = 0
+    is_newest_row: bool = False
+
+
+class DebugTarget(Protocol):
+    """Supplies the screen's `view` and executes debugger commands. `DebugRun` and `LiveDebugRun` implement it."""
+
+    view: DebugView
+    on_change: Callable[[DebugView], None]  # called after every change of `view`
+    initial_step: int  # initially selected step
+
+    async def advance(self) -> None:
+        """Run the simulation to its end, or keep following the live cluster. This is a background task."""
+
+    async def run_command(self, line: str, step: int) -> Destination | None:
+        """Run a debugger command with `step` selected. Return the position to select afterwards, if any."""
+
+    def cancel_command(self) -> bool:
+        """Cancel the command in progress, and return whether there was one."""
+
+    def clear_output(self) -> None:
+        """Clear the output of the last command."""

@@ -1,0 +1,114 @@
+"""Computes how far behind each node's copy of every other node's gossip state is.
+
+A node's gossip state is a heartbeat counter and a set of versioned keys. For example, if n1 (the *observer*) has
+heartbeat 90 for n2 (the *subject*) while the newest copy on any node has 100, then the *lag* is 10.
+
+A node's *generation* increases each time it restarts. Heartbeats are comparable only within one generation.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.memoize import memoize_last_per_node
+from cluster.telemetry.roster import STATE_AGE_MAX_US
+from cluster.telemetry.view import ClusterView
+
+# Nodes send their reports to the dashboard at different times, normally up to 250 ms apart, so an older report would
+# appear to lag. The heartbeats that fit between two reports are therefore subtracted, for a skew of up to this long.
+REPORT_SKEW_MAX_US = 500_000
+# Special values in place of a lag. Larger is worse, so `max` gives the worst value of several pairs of nodes.
+OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
+OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
+NEVER_SEEN = 1_000_002  # the observer has never seen the subject
+NO_DATA = -2  # the observer has no current report
+SELF = -1  # the observer is the subject
+
+# Maps an observer and a subject to the lag in heartbeats, or to a special value.
+LagTable = dict[NodeId, dict[NodeId, int]]
+
+# These are plain tuples for speed, because each frame compares every pair of nodes.
+# Sorts copies from oldest to newest: (generation, heartbeat, -report time). Of equal heartbeats, `max` thus picks the
+# one that was reported first.
+_HeartbeatRank = tuple[int, int, int]
+_KeyVersionRank = tuple[int, int]  # (generation, key version)
+_NewestCopy = tuple[int, int, int, int]  # (generation, heartbeat, key version, report time)
+_LOWEST_HEARTBEAT_RANK: _HeartbeatRank = (-1, -1, 0)  # for a subject that is missing from a report
+_LOWEST_KEY_VERSION_RANK: _KeyVersionRank = (-1, -1)
+
+
+class LargestLag(NamedTuple):
+    """The observer and the subject with the largest lag. `heartbeats` is that lag, or 0 if no node lags."""
+
+    heartbeats: int
+    observer: NodeId
+    subject: NodeId
+
+
+def compute_lag_table(view: ClusterView) -> LagTable:
+    """Compute the lag of every pair of nodes. Omit the observers that have no current report."""
+    newest = _find_newest_copies(view)
+    interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
+    table: LagTable = {}
+    for name, node in view.nodes.items():
+        state = node.state
+        if state is None or node.process != "up" or view.now_us - state.at_us > STATE_AGE_MAX_US:
+            continue
+        row: dict[NodeId, int] = {}
+        for belief in state.beliefs:
+            subject = belief.node
+            generation, heartbeat, version, at_us = newest[subject]
+            if belief.generation != generation:
+                row[subject] = OLD_GENERATION if belief.generation else NEVER_SEEN
+                continue
+            behind = heartbeat - belief.heartbeat
+            # Heartbeats that were sent between the observer's report and the newest report do not count as lag.
+            if behind and at_us > state.at_us:
+                behind = max(0, behind - min(at_us - state.at_us, REPORT_SKEW_MAX_US) // interval - 1)
+            row[subject] = OLD_KEYS if behind <= 1 and belief.version < version else behind
+        table[name] = row
+    return table
+
+
+def find_largest_lag(table: LagTable) -> LargestLag:
+    """Return the largest lag in `table`, ignoring the special values."""
+    worst = 0
+    observer = ""
+    subject = ""
+    for name, row in table.items():
+        numbers = [behind for behind in row.values() if behind < OLD_KEYS]
+        row_max = max(numbers, default=0)
+        if row_max > worst:
+            worst = row_max
+            observer = name
+            subject = next(other for other, behind in row.items() if behind == row_max)
+    return LargestLag(worst, observer, subject)
+
+
+def _find_newest_copies(view: ClusterView) -> dict[NodeId, _NewestCopy]:
+    """Map each subject to the newest copy of its state that any node has reported."""
+    reports = [node.state for node in view.nodes.values() if node.state is not None]
+    nodes = tuple(view.nodes)
+    heartbeats = zip(*(_rank_heartbeats(state, nodes) for state in reports), strict=True)
+    # Within a generation, the newest heartbeat and the newest keys may be in different reports.
+    versions = zip(*(_rank_key_versions(state, nodes) for state in reports), strict=True)
+    maxima = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
+    return {
+        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in maxima
+    }
+
+
+@memoize_last_per_node
+def _rank_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_HeartbeatRank, ...]:
+    """Rank the heartbeat that one report, `state`, holds for each of `nodes`."""
+    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
+    return tuple([known.get(node, _LOWEST_HEARTBEAT_RANK) for node in nodes])
+
+
+@memoize_last_per_node
+def _rank_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_KeyVersionRank, ...]:
+    """Rank the key version that one report, `state`, holds for each of `nodes`."""
+    known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
+    return tuple([known.get(node, _LOWEST_KEY_VERSION_RANK) for node in nodes])

@@ -1,0 +1,108 @@
+"""The text below the PHI SUSPICION matrix: which nodes are suspected, which will be next, and what changed recently.
+
+One node (the *observer*) *suspects* another (the *subject*) once its failure detector has marked that node down. A
+`VerdictView` records that an observer started or stopped suspecting a subject.
+"""
+
+from __future__ import annotations
+
+from cluster.core.types import MS, NodeId, sorted_by_number
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.view import ClusterView, VerdictView
+from tui.modes.lab.connectivity import report_age_us
+from tui.modes.lab.panes.summary_bar import format_phi
+from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import clip, duration, width_of
+
+
+def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    """Return a line each for the suspected nodes, the next node to be suspected, and the latest verdicts."""
+    lines: list[Row] = [
+        row for row in (_describe_suspects(view, width), _describe_next_suspect(view, ui, width)) if row
+    ] or [((" no node is suspected", "dim"),)]
+    lines.extend(clip(_describe_verdict(view, verdict), width) for verdict in reversed(view.verdicts[-4:]))
+    return lines
+
+
+def _describe_suspects(view: ClusterView, width: int) -> Row:
+    """Name the most widely suspected nodes and their observers, as in `n1 suspected by n2 n3`."""
+    observers_by_subject: dict[NodeId, list[NodeId]] = {}
+    for observer, subjects in _suspects_by_observer(view).items():
+        for subject in subjects:
+            observers_by_subject.setdefault(subject, []).append(observer)
+    if not observers_by_subject:
+        return ()
+    max_count = max(map(len, observers_by_subject.values()))
+    subjects = [node for node in sorted_by_number(observers_by_subject) if len(observers_by_subject[node]) == max_count]
+    same_observers = [node for node in subjects if observers_by_subject[node] == observers_by_subject[subjects[0]]]
+    observers = observers_by_subject[subjects[0]]
+    forms = [
+        f" {_names_or_count(same_observers, names_max)} suspected by {_names_or_count(observers, names_max)}"
+        for names_max in (4, 2, 1)
+    ]
+    return ((next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
+
+
+def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
+    """Map each running node to the peers it suspects, from its last reported state and its later verdicts."""
+    report_by_node = {state.node: state for state in current_reports(view)}
+    suspects = {observer: list(convicted_peers(state)) for observer, state in report_by_node.items()}
+    for verdict in view.verdicts:
+        if verdict.observer not in report_by_node or verdict.at_us < report_by_node[verdict.observer].at_us:
+            continue
+        others = [subject for subject in suspects[verdict.observer] if subject != verdict.subject]
+        suspects[verdict.observer] = [*others, verdict.subject] if verdict.convicted else others
+    return suspects
+
+
+def _names_or_count(nodes: list[NodeId], names_max: int) -> str:
+    """List the nodes by name, or count them ("7 nodes") if there are more than `names_max`."""
+    return " ".join(sorted_by_number(nodes)) if len(nodes) <= names_max else f"{len(nodes)} nodes"
+
+
+def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
+    """Name the next node to be suspected if it stays silent."""
+    soonest: tuple[int, int, NodeId, NodeId] | None = None
+    suspects = _suspects_by_observer(view)
+    for state in current_reports(view):
+        age = report_age_us(view, state)
+        for belief in peers_near_conviction(state):
+            if belief.node in suspects[state.node]:
+                continue
+            candidate = (max(0, belief.countdown_us - age), belief.phi_tenths, state.node, belief.node)
+            soonest = min(soonest, candidate) if soonest is not None else candidate
+    if soonest is None:
+        return ()
+    remaining_us, tenths, observer, subject = soonest
+    phi = f"{'phi' if ui.ascii else 'φ'} {format_phi(tenths)}"
+    when = f"in {duration(remaining_us)}" if remaining_us >= MS else "shortly"
+    row: Row = ((f" {observer} will suspect {subject} {when}", "warn"), (f" ({phi})", "dim"))
+    return row if width_of(row) <= width else row[:1]
+
+
+def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
+    """Describe a verdict, such as `n1 suspects n2: correct`. A suspicion is correct if the subject had an outage."""
+    ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
+    if not verdict.convicted:
+        return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
+    accuracy = "correct" if verdict.truth == "true" else "false"
+    if not _is_still_suspected(view, verdict):
+        return [
+            (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
+            (": false" if accuracy == "false" else "", "dim"),
+        ]
+    latency = f" ({duration(verdict.detection_us)})" if verdict.truth == "true" and verdict.detection_us else ""
+    style = "bad" if verdict.truth == "false" else "good"
+    return [
+        (f" {verdict.observer} suspects {verdict.subject}: ", ""),
+        (f"{accuracy}{latency}" if accuracy == "correct" else "false suspicion", style),
+    ]
+
+
+def _is_still_suspected(view: ClusterView, verdict: VerdictView) -> bool:
+    """Return whether the verdict's observer still suspects its subject."""
+    observer = view.nodes.get(verdict.observer)
+    state = observer.state if observer is not None else None
+    # A report that predates the verdict cannot contradict it.
+    return state is not None and (state.at_us <= verdict.at_us or verdict.subject in convicted_peers(state))
