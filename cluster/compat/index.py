@@ -66,9 +66,11 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "PastFault.why": "reason",
         "VerdictView.late_us": "detection_us",
     },
-    "scenarios.catalog": {
+    "scenarios.catalog.listing": {
         "CatalogEntry.card": "spec",
         "CatalogEntry.wrong": "error",
+    },
+    "scenarios.catalog.loading": {
         "Incident.card": "spec",
         "Incident.play": "workload_module",
     },
@@ -113,6 +115,9 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "scenarios.metamorphic": {
         "MetamorphicCase.min_v": "min_violations",
     },
+    "scenarios.records.oracle_result": {
+        "OracleResult.cured": "fixed",
+    },
     "scenarios.records.outcome": {
         "AlertFired.says": "message",
         "Outcome.by_hand": "manual_action_log",
@@ -121,10 +126,11 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Outcome.why": "error",
         "UnexpectedExit.last_words": "last_output",
     },
-    "scenarios.records.reader": {
+    "scenarios.records.queries": {
         "IntentOutcomes.refused": "rejected",
         "IntentOutcomes.told": "succeeded",
-        "OracleResult.cured": "fixed",
+    },
+    "scenarios.records.reader": {
         "Records.all_done": "all_clients_finished",
         "Records.births": "start_times_ns",
         "Records.by_hand": "manual_action_log",
