@@ -3,42 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.telemetry import traffic
 from cluster.telemetry.view import ClusterView
+from tui.modes.own.panes.narration import (
+    Narration,
+    narrate_down,
+    narrate_end,
+    narrate_failure,
+    narrate_verdict,
+    narration_rows,
+)
 from tui.modes.own.panes.nodes import UNREAD_WARNING_US
-from tui.modes.own.view import describe_verdict, find_leader
+from tui.modes.own.view import find_leader
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, duration, fit, format_number, join_names
-from tui.widgets.narration import wrap_narration
+from tui.widgets.drawing.spans import count, duration, format_number, join_names
 
 _TIMELINE_HINT = "Press 4 to trace the messages."
 
 
-class Narration(NamedTuple):
-    """A fact about the run, and a suggested next step.
-
-    `is_command` is true if the step sends a command to the lab. Such a step is not shown to a read-only client.
-    """
-
-    text: str
-    style: str
-    next_step: str = ""
-    is_command: bool = True
-
-
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return narration_rows(narrate(view), ui, width, height)
-
-
-def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the rows of a narration. The next step has its own row, so that a long text cannot displace it."""
-    if not narration.next_step or (narration.is_command and ui.observer):
-        return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
-    fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)
-    return fit([*fact, ((f" {narration.next_step}", "text"),)], width, height, ascii=ui.ascii)
 
 
 def narrate(view: ClusterView) -> Narration:
@@ -46,31 +32,19 @@ def narrate(view: ClusterView) -> Narration:
     return next(filter(None, (rule(view) for rule in _RULES)))
 
 
-def _narrate_failure(view: ClusterView) -> Narration | None:
-    return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
-
-
 def _narrate_verdict(view: ClusterView) -> Narration | None:
-    verdict, reason, style = describe_verdict(view)
-    if not verdict:
-        return None
-    text = f"{verdict}: {reason}"
-    if view.traffic.phase != traffic.RUNNING:
-        return Narration(text, style, f"{_TIMELINE_HINT} Press q to quit.", is_command=False)
     if down := _nodes_in_state(view, "down"):
-        return Narration(text, style, f"Select {down[0]} to read its stderr, and press r to restart it.")
-    return Narration(text, style, f"{_TIMELINE_HINT} Press C to end the run and see the evidence.")
+        step = f"Select {down[0]} to read its stderr, and press r to restart it."
+    else:
+        step = f"{_TIMELINE_HINT} Press C to end the run and see the evidence."
+    return narrate_verdict(view, step_during_run=step, step_after_run=f"{_TIMELINE_HINT} Press q to quit.")
 
 
-def _narrate_start_or_end(view: ClusterView) -> Narration | None:
-    if view.closed:
-        return Narration(f"The lab has stopped: {view.closed}.", "dim")
-    if view.traffic.phase == traffic.STARTING:
-        waiting = join_names(_nodes_in_state(view, "starting")) or "the nodes"
-        return Narration(f"Waiting for {waiting} to acknowledge init.", "dim")
-    if view.traffic.phase == traffic.FINISHING:
-        return Narration("All faults are healed. The final reads and checks are running.", "accent")
-    return None
+def _narrate_start(view: ClusterView) -> Narration | None:
+    if view.traffic.phase != traffic.STARTING:
+        return None
+    waiting = join_names(_nodes_in_state(view, "starting")) or "the nodes"
+    return Narration(f"Waiting for {waiting} to acknowledge init.", "dim")
 
 
 def _narrate_freeze(view: ClusterView) -> Narration | None:
@@ -88,13 +62,6 @@ def _narrate_held_messages(view: ClusterView) -> Narration | None:
         return None
     text = f"{count(len(view.traffic.held), 'message')} held."
     return Narration(text, "accent", "Press 4 to deliver, drop or edit them, or type :hold off to deliver all.")
-
-
-def _narrate_nodes_down(view: ClusterView) -> Narration | None:
-    down = _nodes_in_state(view, "down")
-    if not down:
-        return None
-    return Narration(f"Down: {join_names(down)}.", "warn", f"Select {down[0]} and press r to restart it.")
 
 
 def _narrate_unread_input(view: ClusterView) -> Narration | None:
@@ -136,12 +103,13 @@ def _nodes_in_state(view: ClusterView, state: str) -> list[str]:
 
 # Most important first. A rule returns None if it does not apply.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    _narrate_failure,
+    narrate_failure,
     _narrate_freeze,
     _narrate_verdict,
-    _narrate_start_or_end,
+    narrate_end,
+    _narrate_start,
     _narrate_held_messages,
-    _narrate_nodes_down,
+    lambda view: narrate_down(_nodes_in_state(view, "down")),
     _narrate_unread_input,
     _narrate_active_fault,
     _narrate_normal_operation,

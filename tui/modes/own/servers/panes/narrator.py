@@ -13,9 +13,16 @@ from cluster.telemetry import traffic
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
-from tui.modes.own.panes.narrator import Narration, narration_rows
+from tui.modes.own.panes.narration import (
+    Narration,
+    narrate_down,
+    narrate_end,
+    narrate_failure,
+    narrate_verdict,
+    narration_rows,
+)
 from tui.modes.own.servers.view import format_connect_command, servers_in_state
-from tui.modes.own.view import describe_verdict, find_leader
+from tui.modes.own.view import find_leader
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import join_names
 
@@ -30,11 +37,6 @@ def narrate(view: ClusterView) -> Narration:
     return narration._replace(text=name_servers(view, narration.text))
 
 
-def _narrate_failure(view: ClusterView) -> Narration | None:
-    """Report an error that stopped the run itself, as opposed to a violation that a checker found."""
-    return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
-
-
 def _narrate_freeze(view: ClusterView) -> Narration | None:
     if not view.frozen:
         return None
@@ -43,33 +45,20 @@ def _narrate_freeze(view: ClusterView) -> Narration | None:
 
 
 def _narrate_verdict(view: ClusterView) -> Narration | None:
-    verdict, reason, style = describe_verdict(view)
-    if not verdict:
-        return None
-    text = f"{verdict}: {reason}"
-    if view.traffic.phase != traffic.RUNNING:
-        return Narration(text, style, "Press tab to reach the CHECKER pane, or q to quit.", is_command=False)
     if down := servers_in_state(view, "dead"):
-        return Narration(text, style, f"Select {down[0]} to read its log, and press r to restart it.")
-    return Narration(text, style, "Press C to end the run and see the evidence.")
+        step = f"Select {down[0]} to read its log, and press r to restart it."
+    else:
+        step = "Press C to end the run and see the evidence."
+    return narrate_verdict(
+        view, step_during_run=step, step_after_run="Press tab to reach the CHECKER pane, or q to quit."
+    )
 
 
-def _narrate_start_or_end(view: ClusterView) -> Narration | None:
-    if view.closed:
-        return Narration(f"The lab has stopped: {view.closed}.", "dim")
-    if view.traffic.phase == traffic.STARTING:
-        starting = join_names(servers_in_state(view, "starting"))
-        return Narration(f"Waiting for {starting} to become ready." if starting else "Waiting for a leader.", "dim")
-    if view.traffic.phase == traffic.FINISHING:
-        return Narration("All faults are healed. The final reads and checks are running.", "accent")
-    return None
-
-
-def _narrate_servers_down(view: ClusterView) -> Narration | None:
-    down = servers_in_state(view, "dead")
-    if not down:
+def _narrate_start(view: ClusterView) -> Narration | None:
+    if view.traffic.phase != traffic.STARTING:
         return None
-    return Narration(f"Down: {join_names(down)}.", "warn", f"Select {down[0]} and press r to restart it.")
+    starting = join_names(servers_in_state(view, "starting"))
+    return Narration(f"Waiting for {starting} to become ready." if starting else "Waiting for a leader.", "dim")
 
 
 def _describe_roles(view: ClusterView) -> str:
@@ -117,11 +106,12 @@ def _narrate_normal_operation(view: ClusterView) -> Narration:
 
 # Most important first.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    _narrate_failure,
+    narrate_failure,
     _narrate_freeze,
     _narrate_verdict,
-    _narrate_start_or_end,
-    _narrate_servers_down,
+    narrate_end,
+    _narrate_start,
+    lambda view: narrate_down(servers_in_state(view, "dead")),
     _narrate_active_fault,
     _narrate_normal_operation,
 )
