@@ -12,7 +12,7 @@ from textual._xterm_parser import XTermParser
 from textual.color import Color
 from textual.message import Message
 
-from tui.widgets.themes import contrast_ratio
+from tui.widgets.contrast import contrast_ratio
 
 BACKGROUND_QUERY = "\x1b]11;?\x1b\\"  # xterm's OSC 11
 _REPLY = re.compile(

@@ -14,11 +14,9 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from functools import lru_cache
 from itertools import zip_longest
 from typing import Self
 
-from rich.cells import cell_len
 from rich.console import Console
 from rich.segment import Segment
 from rich.style import Style
@@ -29,9 +27,9 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from cluster.text.plaintext import mask_controls
 from tui.state import Row
-from tui.widgets.drawing.glyphs import translate_if_ascii
+from tui.widgets.borders import border_row, fill_to_width, make_row_printable, to_ascii
+from tui.widgets.borders import make_printable as make_printable  # MOVED
 from tui.widgets.selection import CellPosition, Selection
 from tui.widgets.themes import ThemeStyles
 
@@ -231,7 +229,7 @@ class RowPane(Widget):
         width = self.outer_size.width
         if y >= len(self._rows):
             return Strip.blank(width, theme_styles.base)
-        row = self._rows[y] if not self.ascii_only else tuple((_to_ascii(text), name) for text, name in self._rows[y])
+        row = self._rows[y] if not self.ascii_only else tuple((to_ascii(text), name) for text, name in self._rows[y])
         segments = [Segment(text, theme_styles.style_for_span(text, name)) for text, name in row]
         is_padded = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
         strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, theme_styles.base)
@@ -245,7 +243,7 @@ class RowPane(Widget):
     def text_rows(self) -> list[str]:
         """Return the displayed lines without styles."""
         rows = ["".join(text for text, _ in row) for row in self._rows]
-        return [_to_ascii(row) for row in rows] if self.ascii_only else rows
+        return [to_ascii(row) for row in rows] if self.ascii_only else rows
 
     def cursor_position(self) -> Offset | None:
         """Return the screen position of the caret or of the selected row, if there is one."""
@@ -315,68 +313,3 @@ def _merge_into_regions(lines: Sequence[int], width: int) -> Iterator[Region]:
         if index + 1 == len(lines) or lines[index + 1] != y + 1:
             yield Region(0, lines[first], width, y + 1 - lines[first])
             first = index + 1
-
-
-# ASCII forms of the glyphs in borders and key hints. `translate_if_ascii` handles the others.
-_BORDER_ASCII_TRANSLATION = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
-
-
-def _to_ascii(text: str) -> str:
-    return text if text.isascii() else translate_if_ascii(text.translate(_BORDER_ASCII_TRANSLATION), True)
-
-
-def make_printable(text: str) -> str:
-    """Make control characters visible, and replace undecodable bytes (from file names) that Textual cannot write."""
-    return text if text.isprintable() else mask_controls(text).encode(errors="replace").decode()
-
-
-def make_row_printable(row: Row) -> Row:
-    return (
-        row
-        if "".join([text for text, _ in row]).isprintable()
-        else tuple((make_printable(text), style) for text, style in row)
-    )
-
-
-def width_of(row: Row) -> int:
-    """Return the width of a row in cells, allowing for wide characters."""
-    return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
-
-
-def fill_to_width(row: Row, width: int) -> Row:
-    """Pad or truncate a row to exactly `width` cells, so that the right border lines up."""
-    missing = width - width_of(row)
-    if missing == 0:
-        return row
-    if missing > 0:
-        return (*row, (" " * missing, ""))
-    kept: list[tuple[str, str]] = []
-    left = width
-    for text, style in row:
-        prefix = text[:left]
-        while cell_len(prefix) > left:
-            prefix = prefix[:-1]
-        kept.append((prefix, style))
-        left -= cell_len(prefix)
-        if prefix != text:
-            break
-    return (*kept, (" " * left, ""))
-
-
-@lru_cache(maxsize=64)
-def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, width: int, style: str) -> Row:
-    """Build a top or bottom border: `╭─ title ───── footer ─╮`."""
-    available = width - 8
-    title = _clip_with_ellipsis(title, available)
-    footer = _clip_with_ellipsis(footer, available - width_of(title))
-    before: Row = (("─ ", style), *title, (" ", style)) if title else (("──", style),)
-    after: Row = ((" ", style), *footer, (" ─", style)) if footer else (("──", style),)
-    line = width - 2 - width_of(before) - width_of(after)
-    return ((left_corner, style), *before, ("─" * max(0, line), style), *after, (right_corner, style))
-
-
-def _clip_with_ellipsis(row: Row, max_width: int) -> Row:
-    """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
-    if width_of(row) <= max_width or max_width < 1:
-        return row if max_width > 0 else ()
-    return (*fill_to_width(row, max_width - 1), ("…", "dim"))

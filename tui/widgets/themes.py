@@ -24,6 +24,8 @@ from textual.theme import Theme
 from cluster.commands.normalization import match_name
 from cluster.core.errors import UsageError
 from tui.state import Row
+from tui.widgets.contrast import blend_to_contrast, with_contrast
+from tui.widgets.contrast import contrast_ratio as contrast_ratio  # MOVED
 
 # Okabe & Ito (2008), and the same hues darkened for a light background.
 SKY = "#56b4e9"
@@ -194,7 +196,7 @@ class ThemeStyles:
         return (
             style
             if _parse_suspicion_levels(name) is not None
-            else _with_contrast(style, _MIN_CONTRAST_OVERRIDES.get(name, MIN_CONTRAST))
+            else with_contrast(style, _MIN_CONTRAST_OVERRIDES.get(name, MIN_CONTRAST))
         )
 
     def _style_definitions(self, theme: Theme, colours: Mapping[str, str]) -> dict[str, str]:
@@ -262,27 +264,6 @@ MIN_CONTRAST = 4.5
 _MIN_CONTRAST_OVERRIDES = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
 
 
-def _with_contrast(style: Style, min_contrast: float) -> Style:
-    """Adjust the style's foreground, if necessary, to a contrast of at least `min_contrast`."""
-    assert style.color is not None, "every style is layered on the base style"
-    assert style.bgcolor is not None, "every style is layered on the base style"
-    foreground, background = (Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
-    return (
-        style
-        if contrast_ratio(foreground, background) >= min_contrast
-        else style + Style(color=_blend_to_contrast(foreground, background, min_contrast).hex6)
-    )
-
-
-def _blend_to_contrast(colour: Color, background: Color, min_contrast: float) -> Color:
-    """Blend `colour` towards black or white just enough to reach a contrast of `min_contrast` with `background`."""
-    black = Color.parse("#000000")
-    white = Color.parse("#ffffff")
-    ends = (black, white) if _relative_luminance(colour) < _relative_luminance(background) else (white, black)
-    steps = (Color.parse(colour.blend(end, step / 40).hex6) for end in ends for step in range(41))
-    return next(mixed for mixed in steps if contrast_ratio(mixed, background) >= min_contrast)
-
-
 # The minimum contrast of each suspicion level. It rises with the level, and a suspected node is as readable as text.
 _CONTRAST_BY_LEVEL = (1.0, 1.2, 1.5, 1.9, 2.4, 3.0, 3.7, 4.6, 5.6, 6.8)
 
@@ -292,23 +273,10 @@ def _suspicion_colours(background: Color, *, dark: bool) -> tuple[str, ...]:
     levels: list[str] = []
     before = 1.0
     for colour, min_contrast in zip(CIVIDIS if dark else reversed(CIVIDIS), _CONTRAST_BY_LEVEL, strict=True):
-        result = _blend_to_contrast(Color.parse(colour), background, max(min_contrast, before))
+        result = blend_to_contrast(Color.parse(colour), background, max(min_contrast, before))
         before = contrast_ratio(result, background)
         levels.append(result.hex6)
     return tuple(levels)
-
-
-def contrast_ratio(first: Color, second: Color) -> float:
-    """Return the WCAG 2.1 contrast ratio, from 1 to 21."""
-    low, high = sorted((_relative_luminance(first), _relative_luminance(second)))
-    return (high + 0.05) / (low + 0.05)
-
-
-def _relative_luminance(colour: Color) -> float:
-    red, green, blue = (
-        part / 12.92 if part <= 0.03928 else ((part + 0.055) / 1.055) ** 2.4 for part in colour.normalized
-    )
-    return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
 # The most important styles are also bold.

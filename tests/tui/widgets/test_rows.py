@@ -5,7 +5,8 @@ from textual.app import App, ComposeResult
 from textual.geometry import Region
 
 from tui.state import Row
-from tui.widgets.rows import RowPane, width_of
+from tui.widgets.borders import width_of
+from tui.widgets.rows import RowPane
 from tui.widgets.themes import THEMES, ThemeStyles
 
 SHEET = ThemeStyles(THEMES[0])

@@ -15,8 +15,9 @@ from tests.tui.stub_panes import PANES
 from tui.modes.lab.panes.status import status_rows
 from tui.shell.footer import key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState
+from tui.widgets.contrast import contrast_ratio
 from tui.widgets.drawing.glyphs import STYLES
-from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles, contrast_ratio
+from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles
 
 ALL_THEMES = [*(BUILTIN_THEMES | {theme.name: theme for theme in THEMES}).values()]
 VIEWS: dict[str, ClusterView] = {

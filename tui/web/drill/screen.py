@@ -25,8 +25,8 @@ from tui.state import Row, UiState
 from tui.web.drill import panes
 from tui.web.drill.layout import Band, PaneBox, arrange, find_focused_pane, is_small, list_focusable_panes
 from tui.web.drill.view import TeamState, TeamView
+from tui.widgets.borders import border_row, fill_to_width, make_row_printable
 from tui.widgets.drawing.spans import fit, wrap_to_rows
-from tui.widgets.rows import border_row, fill_to_width, make_row_printable
 
 TOP_ROWS = 3  # the title bar, the team bar and the batch results
 MESSAGE_ROWS = 3  # the next step and the status row, or a prompt

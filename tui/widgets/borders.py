@@ -1,0 +1,78 @@
+"""Prepares rows of styled text for a bordered pane: masks control characters, fits their width and draws the border.
+
+Unlike `tui.widgets.drawing.spans`, these functions allow for characters that are two cells wide.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from rich.cells import cell_len
+
+from cluster.text.plaintext import mask_controls
+from tui.state import Row
+from tui.widgets.drawing.glyphs import translate_if_ascii
+
+# ASCII forms of the glyphs in borders and key hints. `translate_if_ascii` handles the others.
+_BORDER_ASCII_TRANSLATION = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
+
+
+def to_ascii(text: str) -> str:
+    return text if text.isascii() else translate_if_ascii(text.translate(_BORDER_ASCII_TRANSLATION), True)
+
+
+def make_printable(text: str) -> str:
+    """Make control characters visible, and replace undecodable bytes (from file names) that Textual cannot write."""
+    return text if text.isprintable() else mask_controls(text).encode(errors="replace").decode()
+
+
+def make_row_printable(row: Row) -> Row:
+    return (
+        row
+        if "".join([text for text, _ in row]).isprintable()
+        else tuple((make_printable(text), style) for text, style in row)
+    )
+
+
+def width_of(row: Row) -> int:
+    """Return the width of a row in cells, allowing for wide characters."""
+    return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
+
+
+def fill_to_width(row: Row, width: int) -> Row:
+    """Pad or truncate a row to exactly `width` cells, so that the right border lines up."""
+    missing = width - width_of(row)
+    if missing == 0:
+        return row
+    if missing > 0:
+        return (*row, (" " * missing, ""))
+    kept: list[tuple[str, str]] = []
+    left = width
+    for text, style in row:
+        prefix = text[:left]
+        while cell_len(prefix) > left:
+            prefix = prefix[:-1]
+        kept.append((prefix, style))
+        left -= cell_len(prefix)
+        if prefix != text:
+            break
+    return (*kept, (" " * left, ""))
+
+
+@lru_cache(maxsize=64)
+def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, width: int, style: str) -> Row:
+    """Build a top or bottom border: `╭─ title ───── footer ─╮`."""
+    available = width - 8
+    title = _clip_with_ellipsis(title, available)
+    footer = _clip_with_ellipsis(footer, available - width_of(title))
+    before: Row = (("─ ", style), *title, (" ", style)) if title else (("──", style),)
+    after: Row = ((" ", style), *footer, (" ─", style)) if footer else (("──", style),)
+    line = width - 2 - width_of(before) - width_of(after)
+    return ((left_corner, style), *before, ("─" * max(0, line), style), *after, (right_corner, style))
+
+
+def _clip_with_ellipsis(row: Row, max_width: int) -> Row:
+    """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
+    if width_of(row) <= max_width or max_width < 1:
+        return row if max_width > 0 else ()
+    return (*fill_to_width(row, max_width - 1), ("…", "dim"))
