@@ -8,7 +8,7 @@ import pytest
 
 from cluster.commands import parse
 from cluster.telemetry.chapters import Chapter, Outline, Position, build_outline
-from cluster.telemetry.events import RoleReported
+from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab
@@ -19,9 +19,11 @@ from tests.tui.row_text import joined_text, line_with, lines
 from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
 from tui.cli.announcer import Announcer
+from tui.modes.lab.panes import events
+from tui.modes.lab.panes.faults import journal
 from tui.modes.own.mode import OwnTimelineMode
 from tui.modes.own.servers.mode import ServersMode
-from tui.modes.own.servers.names import with_server_names_in_chapters
+from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
 from tui.modes.own.servers.panes import inspector, links, narrator, table
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
@@ -88,6 +90,23 @@ def test_narrator_and_inspector_give_a_command_that_connects():
 def test_narrator_names_both_leaders_and_the_unresponsive_server():
     text = narrator.narrate(split_brain().view).text
     assert [text.count(name) for name in ("etcd1", "etcd2", "etcd3")] == [2, 2, 2]
+
+
+def test_up_event_does_not_repeat_the_text_of_the_start_event():
+    lab = sample_servers()
+    changes = [("down", "crash"), ("starting", "started"), ("up", "started"), ("paused", "pause"), ("up", "resumed")]
+    for state, reason in changes:
+        lab.add(ProcessChanged(lab.tick(), "n2", state, 4001, 2, reason))
+    shown = [(line.kind, line.text) for line in with_server_names(lab.view).log[-4:]]
+    assert shown == [("START", "started"), ("UP", "running"), ("PAUSE", "pause"), ("UP", "resumed")]
+
+
+@pytest.mark.parametrize("pane", [events, journal])
+def test_event_of_several_servers_counts_them_and_names_them_if_there_is_room(pane):
+    view = with_server_names(sample_servers(4, "replica").view)
+    wide, narrow = (line_with(pane.rows(view, UI, width, 20), " UP ") for width in (100, 60))
+    assert wide.split(maxsplit=1)[1].strip() == "4 servers UP      started (replica1, replica2, replica3 and replica4)"
+    assert narrow.split()[1:] == ["4", "servers", "UP", "started"]
 
 
 def test_replay_chapters_name_the_servers():

@@ -8,7 +8,7 @@ from textwrap import wrap
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.modes.lab.panes.reporters import server_name_width
+from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, server_label_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
@@ -60,11 +60,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = filtered_groups(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
-    zero_us = view.lab.at_us if view.lab else 0
-    node_width = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_name_width(view) + 1)
+    node_width = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_label_width(view) + 1)
     selected = selected_index(lines, ui)
     entries = {
-        index: _render_event(lines[index], zero_us, width, node_width, is_selected=index == selected and not ui.follow)
+        index: _render_event(view, lines[index], width, node_width, is_selected=index == selected and not ui.follow)
         for index in window_around(len(lines), selected, height)
     }
     # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.
@@ -73,18 +72,16 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return [row for entry in entries.values() for row in entry][:height]
 
 
-def _render_event(group: LineGroup, lab_start_us: int, width: int, node_width: int, *, is_selected: bool) -> list[Row]:
-    """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible.
-
-    Times are shown relative to `lab_start_us`, the lab's start time. `node_width` is the width of the node column.
-    """
+def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: int, *, is_selected: bool) -> list[Row]:
+    """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible."""
+    lab_start_us = view.lab.at_us if view.lab else 0
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, group.first_us - lab_start_us) // 10_000 % 10
     style_suffix = "+cursor" if is_selected else ""
     head: Row = (
         ("▸" if is_selected else " ", "cursor" if is_selected else "axis"),
         (f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
-        (group.reporters_label.ljust(node_width), f"dim{style_suffix}"),
+        (label_reporters(view, group).ljust(node_width), f"dim{style_suffix}"),
         (f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
     )
     style = "cursor" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
@@ -102,7 +99,11 @@ def _render_event(group: LineGroup, lab_start_us: int, width: int, node_width: i
             )
         ]
     hanging_indent = indent if width - indent >= ALIGNED_WIDTH_MIN else NARROW_INDENT
-    first, *rest = _wrap_text(group.text, group.repeat_suffix, indent, hanging_indent, width)
+    text = group.text
+    names = list_unnamed_reporters(view, group) if view.servers else ""
+    if indent + len(text) + len(names) + len(group.repeat_suffix) <= width:  # the names never take an extra row
+        text += names
+    first, *rest = _wrap_text(text, group.repeat_suffix, indent, hanging_indent, width)
     rows: list[Row] = [(*head, (first, style)), *(((" " * hanging_indent, ""), (text, style)) for text in rest)]
     if group.repeat_suffix:
         rows[-1] = (*rows[-1], (group.repeat_suffix, "accent"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from msgspec.structs import replace
@@ -38,7 +39,7 @@ def with_server_names(view: ClusterView) -> ClusterView:
         )
     return replace(
         view,
-        log=tuple(_substitute_in_line(pairs, line) for line in view.log),
+        log=tuple(_substitute_in_line(pairs, line) for line in _mark_completed_starts(view.log)),
         faults={
             number: replace(active, fault=substitute_in_fault(active.fault)) for number, active in view.faults.items()
         },
@@ -54,6 +55,21 @@ def with_server_names_in_chapters(view: ClusterView, position: Position) -> Posi
     """Return a replay's position with names in its chapters: the captions on the replay bar, as in "n2 wins term 3"."""
     pairs = tuple((server.node, server.name) for server in view.servers)
     return replace(position, outline=_substitute_in_outline(pairs, position.outline))
+
+
+def _mark_completed_starts(log: Iterable[LogLine]) -> Iterator[LogLine]:
+    """Yield the log with "running" in each UP line that completes a start. It would otherwise repeat the START line."""
+    starting: set[NodeId] = set()
+    for line in log:
+        if line.kind == "START":
+            starting.add(line.node)
+        elif line.kind == "UP" and line.node in starting:
+            starting.remove(line.node)
+            yield replace(line, text="running")
+            continue
+        elif line.kind == "PAUSE":  # the next UP line says why the server resumed
+            starting.discard(line.node)
+        yield line
 
 
 @lru_cache(maxsize=1)  # the replay bar caches by the outline's identity

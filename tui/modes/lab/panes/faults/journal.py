@@ -13,12 +13,11 @@ from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.modes.lab.panes.reporters import server_name_width
+from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, server_label_width
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, join_names, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, width_of, wrap_to_rows
 
 LINES_PER_ENTRY_MAX = 3
-REPORTER_NAMES_MAX = 6
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -42,9 +41,8 @@ def _render_around_selection(
     groups: Sequence[LineGroup], selected_index: int, view: ClusterView, ui: UiState, width: int, height: int
 ) -> tuple[int, list[Row]]:
     """Return the number of entries hidden below, and the rows centred on entry `selected_index`."""
-    zero_us = view.lab.at_us if view.lab is not None else 0
-    node_width = max(6, server_name_width(view))
-    entry = _render_entry(groups[selected_index], zero_us, width, node_width)
+    node_width = max(6, server_label_width(view))
+    entry = _render_entry(view, groups[selected_index], width, node_width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
@@ -52,11 +50,11 @@ def _render_around_selection(
     high = selected_index + 1
     while len(before) + len(middle) + len(after) < height and (low > 0 or high < len(groups)):
         if high < len(groups) and (len(after) < len(before) or low == 0):
-            after += _render_entry(groups[high], zero_us, width, node_width)
+            after += _render_entry(view, groups[high], width, node_width)
             high += 1
         else:
             low -= 1
-            before[:0] = _render_entry(groups[low], zero_us, width, node_width)
+            before[:0] = _render_entry(view, groups[low], width, node_width)
     overflow = max(0, len(before) + len(middle) + len(after) - height)
     above = min(overflow, len(before))
     return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, height)]
@@ -79,26 +77,23 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _render_entry(group: LineGroup, lab_start_us: int, width: int, node_width: int) -> list[Row]:
+def _render_entry(view: ClusterView, group: LineGroup, width: int, node_width: int) -> list[Row]:
+    lab_start_us = view.lab.at_us if view.lab is not None else 0
     style = KIND_STYLES.get(group.kind, "dim")
-    prefix = f"{format_clock(group.first_us, lab_start_us)} {group.reporters_label or '–':<{node_width}} "
+    prefix = f"{format_clock(group.first_us, lab_start_us)} {label_reporters(view, group) or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.repeat_suffix
     available = width - 1 - len(prefix) - len(kind)
     if available < 20:
         return [clip((edge, (prefix, "dim"), (kind, style), (full_text, "")), width)]
-    names = _describe_other_reporters(group)
+    names = list_unnamed_reporters(view, group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
     text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
     first: Row = (edge, (prefix, "dim"), (kind, style), text[0][1])
     blank = " " * (1 + len(prefix) + len(kind))
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
-
-
-def _describe_other_reporters(group: LineGroup) -> str:
-    return f" (also {join_names(group.nodes[1:], REPORTER_NAMES_MAX)})" if len(group.nodes) > 1 else ""
 
 
 def _render_heading(view: ClusterView, ui: UiState, entries_below: int, entry_count: int, width: int) -> Row:
