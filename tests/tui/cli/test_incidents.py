@@ -80,7 +80,7 @@ def test_list_includes_every_reported_incident(tmp_path: Path, capsys: pytest.Ca
 def test_unimplemented_incident_can_be_shown_but_not_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("scenarios.catalog._SCENARIOS_DIR", tmp_path)  # nothing is built
+    monkeypatch.setattr("scenarios.catalog.files._SCENARIOS_DIR", tmp_path)  # nothing is built
     row = load_report_rows()[-1]
     assert run(["show", row.slug]) == GOOD
     out = " ".join(capsys.readouterr().out.split())  # wrapped to the terminal width

@@ -43,7 +43,7 @@ def simulate_failover_us(fault_type: str, timeout_range_ms: tuple[int, int], see
     )
     world.begin()
     for _ in range(STEPS_MAX):
-        if any(world.faults_applied):
+        if any(world.schedule_run.was_applied):
             break
         world.run(1)  # a larger batch of steps could run past the next election
     assert world.leader() is None, "the previous leader is crashed or paused"
