@@ -1,7 +1,7 @@
 """`PollingTimeline`: keeps the sequence diagram of a running lab up to date, without freezing the lab.
 
 The diagram draws a *trace*: the lab's messages and events in time order, numbered as *steps*. A subclass builds the
-trace: `BuiltinLabTimeline` for the built-in nodes, and `UserNodesTimeline` for user-supplied nodes.
+trace: `BuiltinLabTimeline` for the built-in nodes, and `UserNodeTimeline` for user-supplied nodes.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload st
 _ROWS_TO_COPY_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
 
 
-class OwnController(LabController):
+class UserNodeController(LabController):
     # Shown if the user types a debugger command, such as `why`, outside the timeline (the debugger's screen).
     debugger_query_hint = "Press 4 to open the timeline, then type :why."
 

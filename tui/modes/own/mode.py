@@ -21,14 +21,14 @@ from tui.state import UiState
 if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
-    from tui.modes.own.controller import OwnController
-    from tui.modes.own.timeline.controller import OwnTimelineController
+    from tui.modes.own.controller import UserNodeController
+    from tui.modes.own.timeline.controller import UserNodeTimelineController
 
 
 class OwnMode(LabMode):
     """The Live and Faults screens of a live or replayed lab of user-supplied nodes."""
 
-    screens = {"live": "tui.modes.own.screens.live:OwnLiveScreen", "faults": LabMode.screens["faults"]}
+    screens = {"live": "tui.modes.own.screens.live:UserNodeLiveScreen", "faults": LabMode.screens["faults"]}
     animated_panes = frozenset()
     matrix_panes = frozenset({"links"})
     panes = {
@@ -44,10 +44,10 @@ class OwnMode(LabMode):
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS
 
-    def create_controller(self, context: Context) -> OwnController:
-        from tui.modes.own.controller import OwnController
+    def create_controller(self, context: Context) -> UserNodeController:
+        from tui.modes.own.controller import UserNodeController
 
-        return OwnController(context)
+        return UserNodeController(context)
 
     def footer(self, ui: UiState) -> Footer:
         return keys.footer(ui)
@@ -78,10 +78,10 @@ class OwnTimelineMode(DebuggerMode):
         super().__init__(run)
         self._save_export = save_export
 
-    def create_controller(self, context: Context) -> OwnTimelineController:
-        from tui.modes.own.timeline.controller import OwnTimelineController
+    def create_controller(self, context: Context) -> UserNodeTimelineController:
+        from tui.modes.own.timeline.controller import UserNodeTimelineController
 
-        return OwnTimelineController(context, self._run, self._save_export)
+        return UserNodeTimelineController(context, self._run, self._save_export)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
         return timeline_keys.scopes(ui)

@@ -19,7 +19,7 @@ _TABLE_FRAME_LINES = 3  # the borders and the heading of the node table
 _LINKS_LINES_MIN = 6
 
 
-class OwnLiveScreen(LabScreen):
+class UserNodeLiveScreen(LabScreen):
     PANES = (
         Pane("nodes", "NODES"),
         Pane("links", "LINKS"),

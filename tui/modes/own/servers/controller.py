@@ -15,7 +15,7 @@ from tui.modes.lab.copy_text import format_events, format_selected_row
 from tui.modes.lab.panes.fault_preview import preview_command, target_nodes
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.reducer import LogGroupSelected
-from tui.modes.own.controller import OwnController
+from tui.modes.own.controller import UserNodeController
 from tui.modes.own.panes import checker
 from tui.modes.own.servers.keys import DEGRADE_MENU
 from tui.modes.own.servers.names import with_server_names
@@ -34,7 +34,7 @@ _VOTERS_FOR_MINORITY = 3
 _ROWS_TO_COPY_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
-class ServersController(OwnController):
+class ServersController(UserNodeController):
     """Adapts the controller of `faultline own` to servers, whose traffic faultline forwards but does not decode."""
 
     debugger_query_hint = "The :why command is not available for servers: faultline does not decode their traffic."

@@ -14,7 +14,7 @@ from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
-from tui.modes.own.screens.live import OwnLiveScreen
+from tui.modes.own.screens.live import UserNodeLiveScreen
 from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -44,7 +44,7 @@ class _ServerNamesScreen(LabScreen):
         return [clip(tuple((name_servers(view, text), style) for text, style in row), width) for row in rows]
 
 
-class ServersLiveScreen(OwnLiveScreen, _ServerNamesScreen):
+class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
     PANES = (
         Pane("nodes", "SERVERS"),
         Pane("links", "LINKS"),

@@ -25,7 +25,7 @@ from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.own.state import InterceptionState
 from tui.modes.own.timeline import commands
 from tui.modes.own.timeline.panes import message
-from tui.modes.own.timeline.tab import OwnTimelineTab
+from tui.modes.own.timeline.tab import UserNodeTimelineTab
 from tui.shell.controller import Context
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import PreviewLine, UiState, hints
@@ -36,7 +36,7 @@ NO_MESSAGE_NOTICE = "no message in this row: select one with ↑ ↓, or expand 
 READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 
 
-class _UserNodesNavigator(DiagramNavigator):
+class _UserNodeNavigator(DiagramNavigator):
     """Adapts the jumps to causes and effects to nodes of which only the messages are known."""
 
     def go_to_cause(self) -> None:
@@ -62,8 +62,8 @@ class _UserNodesNavigator(DiagramNavigator):
             self.go_to(lost.step, lost.number)
 
 
-class OwnTimelineController(DebuggerController):
-    navigator_class = _UserNodesNavigator
+class UserNodeTimelineController(DebuggerController):
+    navigator_class = _UserNodeNavigator
 
     def __init__(self, context: Context, target: DebugTarget | None, save_export: WriteFile | None) -> None:
         super().__init__(context, target)
@@ -82,7 +82,7 @@ class OwnTimelineController(DebuggerController):
 
     def _timeline_tab(self) -> TimelineTab:
         if self._timeline is None:
-            self._timeline = OwnTimelineTab(self._context, self, self._save_export)
+            self._timeline = UserNodeTimelineTab(self._context, self, self._save_export)
         return self._timeline
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:

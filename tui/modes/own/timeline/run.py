@@ -50,7 +50,7 @@ def load_recorded_timeline(path: str, save_export: WriteFile | None) -> DebugRun
     return DebugRun(_create_debugger(run, save_export), "replay", run.gap_warning)
 
 
-class UserNodesTimeline(PollingTimeline):
+class UserNodeTimeline(PollingTimeline):
     """The timeline of a running lab, from the moment the dashboard attaches. Pass it every event with `add_events`.
 
     Args:

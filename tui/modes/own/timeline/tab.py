@@ -18,18 +18,18 @@ from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.timeline_tab import TimelineHost, TimelineTab
 from tui.modes.debugger.view import DebugView
-from tui.modes.own.timeline.run import UserNodesTimeline, load_recorded_timeline
+from tui.modes.own.timeline.run import UserNodeTimeline, load_recorded_timeline
 from tui.shell.controller import Context
 
 
-class OwnTimelineTab(TimelineTab):
+class UserNodeTimelineTab(TimelineTab):
     """The tab for a running lab or a replay. `save_export` saves the files that the user exports."""
 
     def __init__(self, context: Context, debugger: TimelineHost, save_export: WriteFile | None) -> None:
         super().__init__(context, debugger)
         self.auto_scroll = _PendingMessageAutoScroll(context.store)
         self._save_export = save_export
-        self._timeline: UserNodesTimeline | None = None
+        self._timeline: UserNodeTimeline | None = None
         self._expects_messages = False  # whether the next logged messages are the result of an operator's command
 
     def open(self) -> None:
@@ -43,7 +43,7 @@ class OwnTimelineTab(TimelineTab):
     def collect_trace(self) -> None:
         if self._timeline is None:
             store = self._store
-            self._timeline = UserNodesTimeline(
+            self._timeline = UserNodeTimeline(
                 lambda: store.view, lambda: store.ui.screen == "timeline", self._save_export
             )
             store.listen_to_events(self._add_events)
