@@ -1,8 +1,4 @@
-"""`faultline own`: run a user's Maelstrom-protocol nodes, or the servers of a server file, under faults.
-
-There are two kinds of nodes. A *message node* is a program that exchanges JSON messages on standard input and output. A
-*server* is a real server, such as etcd, that a *server file* (TOML) describes.
-"""
+"""`faultline own`: run a user's Maelstrom-protocol nodes, or real servers such as etcd, under faults."""
 
 from __future__ import annotations
 
@@ -11,27 +7,23 @@ import sys
 from typing import Any
 
 import click
-from click.core import ParameterSource
 from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, NODES_MAX, SECOND, Micros
+from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.maelstrom.topology import TOPOLOGIES
 from cluster.maelstrom.workloads import WORKLOADS
-from cluster.servers.loading import is_server_file
-from cluster.supervisor.own.options import parse_clients, parse_leader, parse_nodes, resolve_command, user_python_path
 from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
 from cluster.text.input_files import read_script
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error
 from tui.cli.metrics_option import METRICS_OPTION
+from tui.cli.own_lab_spec import build_lab_spec
 from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
-NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
-
 _TRANSACTION_WORKLOADS = ("txn-list-append", "txn-rw-register")
 # The options that only some workloads use.
 _WORKLOADS_BY_OPTION = {
@@ -49,17 +41,6 @@ _HEADLESS_OPTIONS = {
     "log_net_send": "--log-net-send",
     "log_net_recv": "--log-net-recv",
 }
-# The options that a server file cannot use, each with the alternative.
-_MESSAGE_NODE_OPTIONS = {
-    "node_count": "set `count` in the server file",
-    "node_names": "set `count` in the server file",
-    "latency": "use the latency command in a script or the dashboard",
-    "latency_dist": "use the latency command in a script or the dashboard",
-    "leader": "add a role probe to the server file",
-    "log_net_send": "faultline does not decode server traffic",
-    "log_net_recv": "faultline does not decode server traffic",
-}
-
 EPILOG = """\b
 Examples:
   faultline own ./echo.py -w echo -n 1
@@ -209,7 +190,7 @@ def command(**options: Any) -> int:
 
     The run is headless if there is no terminal, or if you pass a headless-only option.
     """
-    spec = _build_spec(options)
+    spec = build_lab_spec(options)
     assert spec.own is not None
     steps = _load_script(options["script"], spec)
     for_us = _headless_duration_us(options["for_us"], steps)
@@ -254,97 +235,6 @@ def _warn_about_unused_options(options: dict[str, Any], own: OwnSpec) -> None:
 def _has_terminal(script: str) -> bool:
     has_input = script == "-" or sys.stdin.isatty()
     return has_input and sys.stdout.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")
-
-
-def _build_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.session.journal import check_recording_path
-    from cluster.supervisor.profiles import check_spec
-
-    has_server_file = bool(options["program"]) and is_server_file(options["program"][0]) and not options["binary"]
-    spec = _build_server_spec(options) if has_server_file else _build_message_node_spec(options)
-    check_spec(spec)
-    if spec.record:
-        check_recording_path(spec.record)
-    return spec
-
-
-def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.session.server_spec import READY_TIMEOUT_US, build_server_spec
-
-    path, *arguments = options["program"]
-    if arguments:
-        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
-    context = click.get_current_context()
-    for option in context.command.params:
-        name = option.name or ""
-        if name in _MESSAGE_NODE_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
-            raise UsageError(f"{option.opts[-1]} does not apply to a server file; {_MESSAGE_NODE_OPTIONS[name]}")
-    spec = build_server_spec(
-        path,
-        workload=options["workload"],
-        rate=options["rate"],
-        seed=options["seed"],
-        record=options["record"],
-        keep=options["keep"],
-        allow_external=options["allow_external"],
-        ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
-        options=_build_own_spec(options, command=()),
-    )
-    assert spec.own is not None
-    assert spec.own.servers is not None
-    own_options.check_nemesis(spec.own.nemesis, spec.nodes)
-    with_client = sum(server.client is not None for server in spec.own.servers.servers)
-    return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
-
-
-def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
-    if options["allow_external"]:
-        raise UsageError("--allow-external applies only to a server file (FILE.toml)")
-    if options["workload"] == "none":
-        raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
-    nodes = parse_nodes(options["node_count"], options["node_names"])
-    command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
-    own = _build_own_spec(options, command)
-    own_options.check_nemesis(own.nemesis, len(nodes))
-    return LabSpec(
-        nodes=len(nodes),
-        members=nodes,
-        initial_voters=nodes,
-        seed=options["seed"],
-        keep=options["keep"],
-        record=options["record"],
-        workload_rate=options["rate"],
-        clients=parse_clients(options["clients"], len(nodes)),
-        preloads=("cluster.router.process",),
-        own=own,
-    )
-
-
-def _build_own_spec(options: dict[str, Any], command: tuple[bytes, ...]) -> OwnSpec:
-    from cluster.check.workloads.consistency import parse_consistency
-
-    interval_us = options["nemesis_interval"] or 0
-    if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
-        raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")
-    leader_type, leader_field = parse_leader(options["leader"])
-    return OwnSpec(
-        command=command,
-        workload=options["workload"] or "lin-kv",
-        python_path=user_python_path(),
-        latency_us=options["latency"],
-        latency_distribution=options["latency_dist"],
-        topology=options["topology"] or "grid",
-        availability=own_options.parse_availability(options["availability"]),
-        consistency=parse_consistency(options["consistency"]) if options["consistency"] else (),
-        key_count=options["key_count"] or 0,
-        max_txn_length=options["max_txn_length"] or 4,
-        max_writes_per_key=options["max_writes_per_key"] or 0,
-        leader_type=leader_type,
-        leader_field=leader_field,
-        nemesis=own_options.parse_nemesis(options["nemesis"]),
-        nemesis_interval_us=interval_us,
-        init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
-    )
 
 
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:

@@ -259,7 +259,8 @@ def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
 
 
 def _record_animation(out_dir: Path) -> None:
-    from tui.tools.screenshots.animation import record_terminal, write_gif
+    from tui.tools.screenshots.animation import write_gif
+    from tui.tools.screenshots.terminal_recording import record_terminal
 
     path = out_dir / f"{ANIMATION.name}.gif"
     _print_progress(f"recording {ANIMATION.name}: {ANIMATION.duration_s:.0f} s")

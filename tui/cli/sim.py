@@ -16,9 +16,7 @@ import json
 import os
 import sys
 import time
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 import click
 import msgspec
@@ -34,13 +32,11 @@ from cluster.sweep.options import build_template
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import Engine, SweepTotals, build_report, process_pool_engine, serial_engine, sweep
-from cluster.telemetry.check_names import display_check
-from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.script_report import format_rows, script_rows
+from tui.cli.sim_report import format_sweep_report
 from tui.cli.sim_repro import replay_repro
 from tui.option_types import NumberRange, set_option
 
@@ -56,32 +52,6 @@ Examples:
   faultline sim --faults crash,partition --nodes 3 --json
   faultline sim --engine dask://10.0.0.7:8786
 """
-# Display names for the report's verdicts, where the JSON name is unclear.
-_VERDICT_LABELS = {"good": "PASS", "violated": "FAIL"}
-# Singular and plural labels of the `exercised` counters.
-_COUNTER_LABELS = {
-    "crashes": ("crash", "crashes"),
-    "cuts": ("partition", "partitions"),
-    "pauses": ("pause", "pauses"),
-    "disk_faults": ("disk fault", "disk faults"),
-    "snapshots": ("snapshot", "snapshots"),
-    # A leader also reports the committed membership when it is elected, so this counts more than changes.
-    "config_changes": (
-        "membership event (a leader election or membership change)",
-        "membership events (one per leader election or membership change)",
-    ),
-    "truncations": ("log truncation", "log truncations"),
-    "leader_changes": ("leader election", "leader elections"),
-    "link_faults": ("link fault", "link faults"),
-    "clock_faults": ("clock fault", "clock faults"),
-    "transfers": ("leadership transfer", "leadership transfers"),
-    "torn_writes": ("crash during a disk write", "crashes during a disk write"),
-    "acked": ("acknowledged write", "acknowledged writes"),
-    "reads": ("read", "reads"),
-    "unknown": ("operation with an unknown outcome", "operations with an unknown outcome"),
-    "retried": ("retry", "retries"),
-}
-
 _SEEDS_MAX = 100_000_000
 _PROGRESS_INTERVAL_S = 2.0
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
@@ -246,7 +216,7 @@ def _exit_status(totals: SweepTotals, seed_count: int) -> tuple[int, str]:
     return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
 
 
-# ---- text output ----------------------------------------------------------------------------------------------------
+# ---- progress -------------------------------------------------------------------------------------------------------
 
 
 class _Progress:
@@ -286,81 +256,3 @@ class _Progress:
         if self._line_shown:
             self._line_shown = False
             sys.stderr.write(os.linesep)
-
-
-def _format_count(count: int, singular: str, plural: str = "") -> str:
-    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
-
-
-def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = False) -> str:
-    """Format a sweep's report as text."""
-    exercised = msgspec.convert(report["exercised"], dict[str, int])
-    violations = report["violations"]
-    done = ", ".join(_format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
-    verdict = _VERDICT_LABELS.get(report["verdict"], report["verdict"].upper())
-    lines = [
-        f"{verdict}: {_format_count(report['seeds'], 'seed')}, {report['steps']:,} steps",
-        f"{report['virtual_s']:,} simulated seconds in {report['wall_s']} s",
-        f"{report['messages']:,} messages ({report['messages_per_s']:,}/s), {report['heartbeats']:,} heartbeats",
-        f"exercised: {done}",
-        *_describe_gossip_checks(report["gossip_checks"]),
-    ]
-    lines += format_rows(script_rows(report["script"]))
-    for v in violations:
-        lines.append(f"seed {v['seed']}, step {v['at_step']}: {display_check(v['monitor'])} violated: {v['evidence']}")
-        if later := v["later_violation"]:
-            lines.append(f"  later in the script: {display_check(later['monitor'])} violated: {later['evidence']}")
-        lines += _describe_conditions(v["conditions"])
-        faults = ("the script and " if v["script"] else "") + _format_count(v["repro_faults"], "random fault")
-        label = "minimized repro" if _is_minimized(v) else "repro"
-        lines.append(f"  {label}: {v['repro'] or 'not written'} ({faults}, fails at step {v['repro_steps']})")
-    if omitted := report["truncated"].get("violations"):
-        lines.append(f"truncated: {omitted} of {report['violating_seeds']} failing seeds are not listed")
-    if any(v["script"] and not v["conditions"]["calm"] for v in violations):
-        lines.append("to run the script without randomized network and disk conditions, add --calm")
-    if any(map(_is_minimized, violations)):
-        lines.append(
-            "note: the failing step and details of a minimized repro can differ from those of the original run"
-        )
-    if repro := next((v["repro"] for v in violations if v["repro"]), ""):
-        blame = " --do blame" if has_injected_bug else ""
-        lines.append(f"to find the cause: faultline debug {quote_path(repro)} --do 'why violation'{blame}")
-    return "\n".join([*lines, f"trace hash: {report['trace_hash']}"])
-
-
-def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
-    """List the gossip invariants that some seed exercised, and separately those that the sweep says nothing about."""
-    checked = [f"{name} ({_format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
-    unchecked = [name for name, seeds in seeds_by_invariant.items() if not seeds]
-    lines = [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
-    if unchecked:
-        lines.append(f"gossip invariants not exercised: {', '.join(unchecked)}")
-    return lines
-
-
-def _is_minimized(violation: Mapping[str, Any]) -> bool:
-    """Return whether minimization changed the faults or the step count of the violation's repro."""
-    return (violation["repro_faults"], violation["repro_steps"]) != (violation["faults"], violation["at_step"])
-
-
-def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
-    def ms(name: str) -> str:
-        return f"{conditions[name] / 1000:g} ms"
-
-    network = [f"latency {ms('latency_us')} plus up to {ms('jitter_us')} of jitter"]
-    if conditions["slow_message_share"]:
-        network.append(f"{conditions['slow_message_share']:.0%} of messages heavily delayed")
-    if not conditions["ordered_links"]:
-        network.append("reordering")
-    load = f"disk sync latency {ms('disk_us')}; clients: {conditions['clients']}, client think time {ms('think_us')}"
-    kinds = ", ".join(map(display_fault_kind, conditions["fault_kinds"]))
-    faults = (
-        f"{kinds}; typical interval {ms('fault_gap_us')}, typical duration {ms('fault_length_us')}" if kinds else "none"
-    )
-    if conditions["gossip_key_workload"]:
-        load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, "
-        load += f"tombstone grace period {ms('tombstone_grace_us')}"
-    return [
-        f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
-        f"  random faults: {faults}",
-    ]

@@ -6,7 +6,7 @@ import json
 
 from cluster.sim.counters import RunCounters
 from tui.cli import run
-from tui.cli.sim import format_sweep_report
+from tui.cli.sim_report import format_sweep_report
 
 
 def test_report_labels_counters_and_minimized_repros(tmp_path, capsys):

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros
 from tui.tools.screenshots import conditions
-from tui.tools.screenshots.animation import TypedKeys
 from tui.tools.screenshots.conditions import Condition
+from tui.tools.screenshots.terminal_recording import TypedKeys
 
 MEDIUM = (120, 36)
 SMALL = (80, 24)

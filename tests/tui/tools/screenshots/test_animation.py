@@ -10,8 +10,8 @@ from PIL import Image
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.screenshots import animation
-from tui.tools.screenshots.animation import TerminalRecording, TypedKeys
 from tui.tools.screenshots.catalog import ANIMATION
+from tui.tools.screenshots.terminal_recording import TerminalRecording, TypedKeys, record_terminal
 
 HOME = b"\x1b[H"
 
@@ -75,7 +75,7 @@ def test_empty_recording_is_an_error(tmp_path: Path) -> None:
 
 def test_early_exit_fails_recording() -> None:
     with pytest.raises(EnvironmentFailed, match="exited during the recording"):
-        animation.record_terminal(["--version"], (80, 24), [TypedKeys(0.0, "q")], 1.0)
+        record_terminal(["--version"], (80, 24), [TypedKeys(0.0, "q")], 1.0)
 
 
 def test_catalog_animation_types_valid_command_and_ends_after_last_key() -> None:
