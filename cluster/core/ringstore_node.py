@@ -47,7 +47,7 @@ RingStoreNodeInput = (
 RingStoreNodeEffect = (
     store.Send | store.Persist | store.SendReply | store.Trace | store.SeedsUnreachable | SendGossip | VerdictChanged
 )
-_member_decoder = msgspec.json.Decoder(Member)
+_entry_decoder = msgspec.json.Decoder(Member)
 
 
 class RingStoreNode:
@@ -76,7 +76,7 @@ class RingStoreNode:
         self.gossip = Gossip(node, ring, generation, policy.gossip, rng)
         self.detector = FailureDetector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
-        # The gossiped ring entries that were already passed to the store, by (author, key).
+        # The gossiped ring entries that were already passed to the store, by (publisher, key).
         self._ring_entries_seen: dict[tuple[NodeId, str], str] = {}
         self._own_member_text = msgspec.json.encode(ring[node]).decode()
         self._shadow = None if seeds is None else ShadowRound(node, ring, seeds, policy.ringstore)
@@ -153,7 +153,9 @@ class RingStoreNode:
             self.gossip.step(GossipReceived(input.sender, input.message), now), now, wall_us, effects
         )
 
-    def _on_pause(self, input: Froze, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _on_process_resumed(
+        self, input: Froze, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
+    ) -> None:
         self.detector.record_local_pause(input.gap_us, now)
 
     def _on_seeds_discovered(
@@ -185,40 +187,40 @@ class RingStoreNode:
 
     def _sync_ring_from_gossip(self, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         """Pass new ring entries from other nodes' gossip state to the store."""
-        for author in self._others:
-            for key, text in self.gossip.keys_of(author).items():
-                if self._ring_entries_seen.get((author, key)) != text and self._accepts_ring_entry(author, key):
-                    self._ring_entries_seen[author, key] = text
-                    for input in self._decode_ring_entry(author, key, text):
+        for publisher in self._others:
+            for key, text in self.gossip.keys_of(publisher).items():
+                if self._ring_entries_seen.get((publisher, key)) != text and self._accepts_ring_entry(publisher, key):
+                    self._ring_entries_seen[publisher, key] = text
+                    for input in self._decode_ring_entry(publisher, key, text):
                         self._step_store(input, now, wall_us, effects)
 
-    def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
-        """Return whether to accept the ring entry that the node `author` gossips under `key`.
+    def _accepts_ring_entry(self, publisher: NodeId, key: str) -> bool:
+        """Return whether to accept the ring entry that the node `publisher` gossips under `key`.
 
         A node that is not a full member of the ring is not trusted to announce a removal.
         """
-        # A rejected entry is accepted later if its author rejoins, so all nodes converge on the same ring.
-        is_member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
+        # A rejected entry is accepted later if its publisher rejoins, so all nodes converge on the same ring.
+        is_member = self.store.placement.ring[publisher].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
         return (
             is_member
             or not key.startswith(REMOVAL_KEY)
-            # While this node is not serving, its ring may be too stale to show the author's true status. It then
-            # accepts its own removal from any author.
+            # While this node is not serving, its ring may be too stale to show the publisher's true status. It then
+            # accepts its own removal from any publisher.
             or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.is_serving)
         )
 
-    def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
+    def _decode_ring_entry(self, publisher: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
         kind, _, node = key.partition("/")
         if kind not in (RING_KEY, REMOVAL_KEY, STREAMED_KEY):
             return
         try:
-            member = _member_decoder.decode(text)
+            member = _entry_decoder.decode(text)
         except UNDECODABLE:
             return  # a correct node never gossips a malformed entry
         if kind == RING_KEY:
-            yield store.RingUpdate(((author, member),))
+            yield store.RingUpdate(((publisher, member),))
         elif kind == STREAMED_KEY:
-            yield store.RangesStreamed(author, node, member.epoch)
+            yield store.RangesStreamed(publisher, node, member.epoch)
         else:
             yield store.RingUpdate(((node, member),))
 
@@ -232,5 +234,5 @@ _INPUT_HANDLERS: dict[
     store.Persisted: RingStoreNode._step_store,
     store.SeedsDiscovered: RingStoreNode._on_seeds_discovered,
     FromGossip: RingStoreNode._on_gossip,
-    Froze: RingStoreNode._on_pause,
+    Froze: RingStoreNode._on_process_resumed,
 }

@@ -6,27 +6,23 @@ Clients use two kinds of keys, and never write the same value twice:
   later holds 17, that write was lost.
 
 A write without a reply has an unknown outcome. About half of the clients retry such a write within a *session*,
-which lets the store detect duplicates. Each *attempt* sends one request with a unique number, its *token*.
-The history shows all attempts as one operation.
+which lets the store detect duplicates. The history shows all attempts as one operation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from cluster.commands import model
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import LEASE, LINEARIZABLE, NO_SESSION, Cas, Get, OpenSession, Operation, Put, Reply
 from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.hot_keys import HOT_KEY_COUNT
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.histories import completion_fields, invocation_value
-from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -35,9 +31,6 @@ SLOTS_PER_CLIENT = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
 # The chance of switching to a random node before an operation, so that a client does not stay with a deposed leader.
 NODE_SWITCH_CHANCE = 0.05
-# The pause between operations of `SteadyWriter`, and between retries of a script operation.
-STEADY_INTERVAL_US: Micros = 50 * MS
-_FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clients
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
@@ -85,7 +78,8 @@ class Client:
         # The last value read from each hot key, which a compare-and-swap uses as its expected value.
         self._last_read_values: dict[str, str | None] = {}
         self._operation: Operation | None = None
-        self._token = self._attempts = 0
+        self._token = 0  # identifies the request of the current attempt; 0 between operations
+        self._attempts = 0
         self._retries = RetrySession(self._retry_policy())
         self._session_request: NumberedWrite | None = None  # the current operation, if it is sent in a session
         self._may_have_taken_effect = False  # an earlier attempt may have taken effect
@@ -328,74 +322,3 @@ class Client:
         assert isinstance(operation, (Get, Put, Cas))
         line = HistoryLine(self.process, kind, f, operation.key, value, self._world.now, node or self.target, error)
         self._world.checker.check_history_line(line)
-
-
-class SteadyWriter(Client):
-    """Writes at a fixed rate and fails over quickly, so that a script can tell whether writes have stopped.
-
-    The other clients are unsuitable for this, because they can go a second without writing even in a healthy cluster.
-    """
-
-    def __init__(self, world: World, number: int) -> None:
-        super().__init__(world, number, STEADY_INTERVAL_US)
-        self._timeout_us = TIMEOUTS_US[0]
-        self._switches_nodes = False
-
-    def _retry_policy(self) -> ClientPolicy:
-        return self._world.policy.client
-
-    def _choose_operation(self) -> Operation:
-        self._values_written += 1
-        return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written))
-
-    def on_finished(self, operation: Operation, reply: Reply) -> None:
-        self._schedule_next(STEADY_INTERVAL_US)
-
-
-class SingleOperationClient(Client):
-    """Runs one operation from a script or the debugger.
-
-    `on_success(reply, node)` is called on success, and `on_failure(reason)` if the command timeout passes first.
-    """
-
-    def __init__(
-        self,
-        world: World,
-        number: int,
-        operation: Operation,
-        on_failure: Callable[[str], None],
-        on_success: Callable[[Reply, NodeId], None] | None = None,
-    ) -> None:
-        super().__init__(world, _FIRST_USER_CLIENT_NUMBER + number, STEADY_INTERVAL_US)
-        self._requested_operation = operation
-        self._on_failure = on_failure
-        self._until_us = world.now + COMMAND_TIMEOUT_US
-        self._on_success = on_success
-        if isinstance(operation, Put):
-            world.user_keys.add(operation.key)
-
-    def _retry_policy(self) -> ClientPolicy:
-        return self._world.policy.client
-
-    def _choose_operation(self) -> Operation:
-        return self._requested_operation
-
-    def _remember_reply(self, operation: Operation, reply: Reply) -> None:
-        """Remember nothing, so that a user's key is never mistaken for one of the workload's slots."""
-
-    def _write_history_line(self, *_: object) -> None:
-        """Record nothing: a user may write the same value twice, which the checker's history does not allow."""
-
-    def on_finished(self, operation: Operation, reply: Reply) -> None:
-        if reply.outcome == "ok":
-            if self._on_success is not None:
-                self._on_success(reply, self.target)
-        elif self._world.now < self._until_us:
-            self._world.call_later(STEADY_INTERVAL_US, self.start_next_operation, None)
-        else:
-            self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")
-
-
-def to_client_operation(command: model.Put | model.Get) -> Operation:
-    """Convert a `put` or `get` command to a client operation."""
-    return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 
-class _Origin(NamedTuple):
-    """The script line that opened an expectation. `repetition_id` is its fault id if it is an `every` line."""
+class _Opener(NamedTuple):
+    """The script line that opened an expectation. Only an `every` line has a `repetition_id`."""
 
     on_result: Callable[[CommandResult], None]
     repetition_id: int | None
@@ -32,7 +32,7 @@ class OpenExpectations:
     def __init__(self, world: World, view: Callable[[], ClusterView]) -> None:
         self._world = world
         self._view = view
-        self._open: dict[ExpectationCheck, _Origin] = {}
+        self._open: dict[ExpectationCheck, _Opener] = {}
         self.has_raised_miss = False
 
     def open(
@@ -42,7 +42,7 @@ class OpenExpectations:
 
         If an `every` command started the expectation, `repetition_id` is that command's fault id.
         """
-        self._open[check] = _Origin(on_result, repetition_id)
+        self._open[check] = _Opener(on_result, repetition_id)
         if result := check.evaluate(self._view(), self._world.now):
             self._close_and_raise_miss(check, result)
         else:
@@ -68,14 +68,14 @@ class OpenExpectations:
 
     def cancel_repeated(self, repetition_ids: Sequence[int]) -> None:
         """Cancel the expectations that these `every` commands started."""
-        for check, origin in list(self._open.items()):
-            if origin.repetition_id in repetition_ids:
+        for check, opener in list(self._open.items()):
+            if opener.repetition_id in repetition_ids:
                 self._close(check, CANCELLED)
 
     def cancel_all_repeated(self) -> None:
         """Cancel the expectations that any `every` command started, including one that has expired."""
         self.cancel_repeated(
-            [origin.repetition_id for origin in self._open.values() if origin.repetition_id is not None]
+            [opener.repetition_id for opener in self._open.values() if opener.repetition_id is not None]
         )
 
     def stop(self) -> None:

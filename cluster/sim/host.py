@@ -70,13 +70,13 @@ class Host:
         "_backlog",
         "_batch_us",
         "_clock",
+        "_clock_offset_us",
         "_fault",
-        "_offset_us",
         "_open_requests",
         "_paused_at_us",
         "_request_batch",
-        "_timer_due_us",
-        "_timer_us",
+        "_timer_node_us",
+        "_timer_sim_us",
         "_world",
         "disk",
         "epoch",
@@ -109,11 +109,11 @@ class Host:
         self.last_checked_state: tuple[Any, ...] | None = None
         self.reported_term_runs: tuple[TermRun, ...] = ()
         self.paused = self.handling_heartbeat = False
-        self._offset_us = SeededRng(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
+        self._clock_offset_us = SeededRng(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
         self._fault = NodeFault(node)
         self._clock: NodeClock | None = None  # None until the first clock fault
-        self._timer_us: Micros = NEVER_US  # the deadline of the armed timer, in simulation time
-        self._timer_due_us: Micros = NEVER_US  # the same deadline on the node's clock
+        self._timer_sim_us: Micros = NEVER_US  # the deadline of the armed timer, in simulation time
+        self._timer_node_us: Micros = NEVER_US  # the same deadline on the node's clock
         self._paused_at_us: Micros = 0
         self._backlog: list[ReplicaInput] = []
         self._request_batch: list[FromClient] = []
@@ -137,7 +137,7 @@ class Host:
         )
         last_index = base[0] + len(entries)
         world.trace_hasher.add((world.now, self.number, "starts", hard, last_index))
-        self._report_process("up", "started")
+        self._report_process_state("up", "started")
         raft = self.replica.raft
         last_term = entries[-1].term if entries else base[1]
         membership = None if raft is None else raft.config_at(recovered.committed[0])
@@ -160,7 +160,7 @@ class Host:
         self._backlog = []
         self._request_batch = []
         self.disk.crash()
-        self._report_process("down", "SIGKILL")
+        self._report_process_state("down", "SIGKILL")
         self._world.trace_hasher.add((self._world.now, self.number, "crashes"))
         for token, client in self._open_requests.items():
             client.on_connection_lost(token)
@@ -169,12 +169,12 @@ class Host:
     def pause(self) -> None:
         self.paused = True
         self._paused_at_us = self._world.now
-        self._report_process("paused", "SIGSTOP")
+        self._report_process_state("paused", "SIGSTOP")
 
     def resume(self) -> None:
         """Resume the process: report the clock gap if it is long enough, handle the queued inputs, then tick."""
         self.paused = False
-        self._report_process("up", "SIGCONT")
+        self._report_process_state("up", "SIGCONT")
         world = self._world
         world.trace_hasher.add((world.now, self.number, "wakes"))
         gap_us = world.now - self._paused_at_us
@@ -209,7 +209,7 @@ class Host:
         if self.replica is not None and not self.paused:
             self.handle_input(Order(verb, argument))
 
-    def _report_process(self, state: str, reason: str) -> None:
+    def _report_process_state(self, state: str, reason: str) -> None:
         world = self._world
         world.checker.notify_listener(
             world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, reason))
@@ -241,10 +241,10 @@ class Host:
         else:
             self._request_batch.append(request)
             if len(self._request_batch) == 1:
-                self._world.call_later(self._batch_us, self._post_request_batch, self.epoch)
+                self._world.call_later(self._batch_us, self._deliver_request_batch, self.epoch)
         return True
 
-    def _post_request_batch(self, epoch: int) -> None:
+    def _deliver_request_batch(self, epoch: int) -> None:
         if epoch == self.epoch and self._request_batch:
             batch = self._request_batch
             self._request_batch = []
@@ -261,7 +261,7 @@ class Host:
         world = self._world
         assert replica is not None
         clock = self._clock
-        now = (world.now if clock is None else clock.now(world.now)) + self._offset_us
+        now = (world.now if clock is None else clock.now(world.now)) + self._clock_offset_us
         world.trace_hasher.add((world.now, self.number, input))
         turn_recorder = world.turn_recorder
         if turn_recorder is not None:
@@ -281,10 +281,10 @@ class Host:
                 _EFFECT_HANDLERS[type(effect)](self, effect)
         if world.checker.is_state_check_due:
             world.checker.check_state(self)
-        if replica.due_us < self._timer_due_us:
+        if replica.due_us < self._timer_node_us:
             self._arm_timer(replica.due_us)
 
-    def _report(self, report: Report) -> None:
+    def _emit_event(self, report: Report) -> None:
         self._world.checker.check_node_event(self, report.event)
 
     def _persist(self, persist: Persist) -> None:
@@ -299,9 +299,9 @@ class Host:
             client.on_reply_sent(effect.token, effect.reply, self.node)
 
     def protocol_now(self) -> Micros:
-        """Return the time on the node's clock, including its offset, skew and drift."""
+        """Return the time on the node's own clock, which has an offset, and possibly injected skew and drift."""
         now = self._world.now
-        return (now if self._clock is None else self._clock.now(now)) + self._offset_us
+        return (now if self._clock is None else self._clock.now(now)) + self._clock_offset_us
 
     def metrics(self, now: Micros) -> ProcessMetrics:
         """Return the machine's metrics at node time `now`. Metrics that are too costly to simulate are zero."""
@@ -313,7 +313,7 @@ class Host:
         return ProcessMetrics(self.epoch, busy_us, 0, 0, 0, (), (), 0, 0, skew_us)
 
     def _disarm_timer(self) -> None:
-        self._timer_us = self._timer_due_us = NEVER_US
+        self._timer_sim_us = self._timer_node_us = NEVER_US
 
     def _arm_timer(self, due_us: Micros) -> None:
         """Arm the timer for `due_us` on the node's clock.
@@ -322,17 +322,17 @@ class Host:
         """
         world = self._world
         clock = self._clock
-        self._timer_due_us = due_us
-        due_us -= self._offset_us
+        self._timer_node_us = due_us
+        due_us -= self._clock_offset_us
         if clock is not None:
             due_us = world.now + clock.until(due_us, world.now)
         # Wait at least 1 µs, so that a timer that is always due cannot stop simulation time.
-        self._timer_us = due_us = max(due_us, world.now + 1)
+        self._timer_sim_us = due_us = max(due_us, world.now + 1)
         world.last_event_id += 1
         heappush(world.event_queue, (due_us, world.last_event_id, self._timer_fired, due_us))
 
     def _timer_fired(self, due_us: Micros) -> None:
-        if due_us != self._timer_us:
+        if due_us != self._timer_sim_us:
             return  # superseded by another timer
         self._disarm_timer()
         replica = self.replica
@@ -348,7 +348,7 @@ class Host:
 _TICK = Tick()
 _EFFECT_HANDLERS: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
-    Report: Host._report,
+    Report: Host._emit_event,
     SendReply: Host._send_reply,
     SendGossip: Host._send_gossip,
 }

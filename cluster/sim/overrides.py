@@ -20,9 +20,9 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.commands import Command, model
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
-from cluster.sim.clients import SingleOperationClient, to_client_operation
 from cluster.sim.commands import execute_command
 from cluster.sim.network import Link
+from cluster.sim.script_clients import SingleOperationClient, to_client_operation
 from cluster.sim.script_parsing import unsupported_reason
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from cluster.commands import model
 from cluster.commands.script import parse_script
 from cluster.commands.settings import with_bugs
 from cluster.commands.tuning import with_tuning
+from cluster.core.gossip.deltas import DELTA_HEAD_BYTES_MAX
 from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
-from cluster.core.gossip.machine import DELTA_HEAD_BYTES_MAX
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.environment import SimEnvironment

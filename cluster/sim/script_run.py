@@ -24,11 +24,11 @@ from cluster.commands.script import ScriptLine, parse_script_lines, repetition_t
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Get, Put, Reply
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.sim.clients import SingleOperationClient, to_client_operation
 from cluster.sim.commands import USER_ISSUER
 from cluster.sim.expectations import OpenExpectations
 from cluster.sim.leader_requests import LeaderRequests
 from cluster.sim.schedule import format_timed_command
+from cluster.sim.script_clients import SingleOperationClient, to_client_operation
 from cluster.sim.script_commands import execute_immediate
 from cluster.sim.script_parsing import encode_script as encode_script  # MOVED
 from cluster.sim.script_parsing import parse_simulated_script as parse_simulated_script  # MOVED

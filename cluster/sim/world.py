@@ -18,7 +18,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.faults.leases import LeaseTable
-from cluster.sim.clients import Client, SteadyWriter
+from cluster.sim.clients import Client
 from cluster.sim.environment import SimEnvironment, sample_environment
 from cluster.sim.fault_injector import FaultInjector
 from cluster.sim.gossip_checker import GossipChecker
@@ -30,6 +30,7 @@ from cluster.sim.rng import SeededRng
 from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound
 from cluster.sim.run_policy import build_policy
 from cluster.sim.schedule_run import ScheduleRun
+from cluster.sim.script_clients import SteadyWriter
 from cluster.sim.script_revision_1 import Revision1ScriptRun
 from cluster.sim.script_run import ScriptRun
 from cluster.sim.setup import Setup

@@ -38,11 +38,11 @@ _SEGMENT_HEADER = struct.Struct(">8sHHQQII")
 LENGTH_UNIT_BYTES: Final = 64 * 1024
 _NEXT_SEGMENT_BIT: Final = 1 << 15
 # The big-endian fields of a record header (see `Record`), with their sizes in bytes:
-# marker 4 | kind 1 | commit offset 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
-# The kind and the commit offset are packed into one integer.
+# marker 4 | kind 1 | commit distance 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
+# The kind and the commit distance are packed into one integer.
 RECORD_HEADER: Final = struct.Struct(">4sIIQQI")
 KIND_SHIFT: Final = 24
-COMMIT_OFFSET_MAX: Final = (1 << KIND_SHIFT) - 1
+COMMIT_DISTANCE_MAX: Final = (1 << KIND_SHIFT) - 1
 CRC: Final = struct.Struct(">I")
 SEGMENT_HEADER_BYTES: Final = _SEGMENT_HEADER.size
 RECORD_HEADER_BYTES: Final = RECORD_HEADER.size
@@ -110,14 +110,14 @@ class Record(msgspec.Struct, frozen=True):
     Attributes:
         sequence: The record's number, counted across all segments.
         synced_sequence: The number of the newest record that was already durable when this one was written.
-        commit_offset: The commit index, stored as `last_index + 1 - commit` of the log once this record is applied.
+        commit_distance: The commit index, stored as `last_index + 1 - commit` of the log once this record is applied.
             So 1 means that every entry is committed. 0 means unknown, and is what earlier releases write.
         end: The offset just after the record in its segment.
     """
 
     sequence: int
     synced_sequence: int
-    commit_offset: int
+    commit_distance: int
     body: Body
     end: int
 
@@ -195,7 +195,7 @@ def decode_record(data: bytes, offset: int, salt: int) -> Record | str:
         return Record(
             sequence,
             synced_sequence,
-            kind_and_commit & COMMIT_OFFSET_MAX,
+            kind_and_commit & COMMIT_DISTANCE_MAX,
             _DECODERS[kind].decode(body),
             body_at + length,
         )

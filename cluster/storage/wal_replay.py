@@ -125,8 +125,8 @@ class Replay:
                 self._apply_first_record(header.number, record.body, path)
             else:
                 self._apply(record.body, path, offset)
-            if record.commit_offset:
-                self._committed = max(self._committed, self.last_index + 1 - record.commit_offset)
+            if record.commit_distance:
+                self._committed = max(self._committed, self.last_index + 1 - record.commit_distance)
             self.sequence = record.sequence
             offset = record.end
         return offset

@@ -17,7 +17,7 @@ import msgspec
 from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
 from cluster.storage.wal import (
-    COMMIT_OFFSET_MAX,
+    COMMIT_DISTANCE_MAX,
     CRC,
     CRC_OFFSET,
     KIND_BY_BODY_TYPE,
@@ -57,20 +57,20 @@ class WalWriter:
     def encode_persist(self, persist: Persist) -> bytes:
         """Encode the records of one `Persist`, hard state first."""
         self._update_origin(persist)
-        commit_offset = self.origin.last_index + 1 - persist.commit
-        if not (persist.commit and 0 < commit_offset <= COMMIT_OFFSET_MAX):
-            commit_offset = 0
+        commit_distance = self.origin.last_index + 1 - persist.commit
+        if not (persist.commit and 0 < commit_distance <= COMMIT_DISTANCE_MAX):
+            commit_distance = 0
         entries = persist.entries
         plain = persist.hard is None and persist.truncate_from is None and not persist.installed
         if (
             plain and entries and _data_bytes(entries) <= RECORD_BODY_BYTES_TARGET
         ):  # by far the most frequent: one record
-            return self._encode_record(Entries(persist.first_index, entries), commit_offset)
+            return self._encode_record(Entries(persist.first_index, entries), commit_distance)
         bodies = list(_record_bodies(persist))
-        last = len(bodies) - 1  # `commit_offset` is relative to the final log end, so only the last record carries it
+        last = len(bodies) - 1  # `commit_distance` is relative to the final log end, so only the last record carries it
         return b"".join(
             [
-                self._encode_record(body, commit_offset if position == last else 0)
+                self._encode_record(body, commit_distance if position == last else 0)
                 for position, body in enumerate(bodies)
             ]
         )
@@ -106,13 +106,15 @@ class WalWriter:
             term = persist.entries[-1].term
         self.origin = Origin(index, term, hard)
 
-    def _encode_record(self, body: Body, commit_offset: int = 0) -> bytes:
-        """Encode the next record. `wal.Record` defines `commit_offset`."""
+    def _encode_record(self, body: Body, commit_distance: int = 0) -> bytes:
+        """Encode the next record. `wal.Record` defines `commit_distance`."""
         data = _encode(body)
         assert len(data) <= RECORD_BODY_BYTES_MAX, f"a record of {len(data)} bytes could not be read back"
         self.sequence += 1
         kind = KIND_BY_BODY_TYPE[type(body)] << KIND_SHIFT
-        head = RECORD_HEADER.pack(MARKER, kind | commit_offset, len(data), self.sequence, self._synced, 0)[:CRC_OFFSET]
+        head = RECORD_HEADER.pack(MARKER, kind | commit_distance, len(data), self.sequence, self._synced, 0)[
+            :CRC_OFFSET
+        ]
         return b"".join((head, zlib.crc32(data, zlib.crc32(head, self.salt)).to_bytes(CRC.size, "big"), data))
 
 

@@ -7,8 +7,7 @@ every node's state (an `EndpointState`). In each round, it starts an exchange wi
 2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
 3. ACK2: the node sends the requested deltas.
 
-The deltas in one message are limited to the *MTU* (`GossipPolicy.mtu_bytes`). The rest waits for a later round. A
-deleted key spreads as a *tombstone*, which is purged after a grace period.
+A deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
 - Only a node itself modifies its state. Other nodes relay the changes in order.
@@ -21,6 +20,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import ceil, log
 
+from cluster.core.gossip.deltas import NODE_ID_BYTES_MAX, Offer, pack_deltas
 from cluster.core.gossip.key_workload import WORKLOAD_PREFIX, next_key_change
 from cluster.core.gossip.messages import Ack, Ack2, Delta, Digest, GossipMessage, KeyValue, Push, Syn
 from cluster.core.gossip.ready import (
@@ -38,11 +38,8 @@ from cluster.core.gossip.status import DetectorSettings, GossipStatus, WorkloadK
 from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Micros, NodeId, Rng
 
-NODE_ID_BYTES_MAX = 16
 # Upper bounds on encoded sizes: a node name, integers of nine bytes, and framing.
 DIGEST_BYTES_MAX = NODE_ID_BYTES_MAX + 40
-DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64  # a delta without its keys
-KEY_FRAME_BYTES_MAX = 24  # one key of a delta, without the bytes of its name and value
 ENVELOPE_BYTES_MAX = 256  # a datagram without its digests and deltas
 # The largest increase of a generation that is accepted: a year in seconds, as in Cassandra. Without this limit, a
 # corrupt generation would permanently outrank the real one.
@@ -77,8 +74,8 @@ class Gossip:
         dice: The random number generator.
         seeds: Nodes that are also contacted occasionally, so that disconnected groups of nodes find each other.
         nodes_max: The maximum number of known nodes.
-        datagram_bytes_max: The transport's size limit for a whole message, which must fit the MTU plus one digest per
-            node. The default is `DATAGRAM_BYTES_MAX`, enlarged if `nodes_max` exceeds `NODES_MAX`.
+        datagram_bytes_max: The transport's size limit for a whole message, which must fit `policy.mtu_bytes` of deltas
+            and one digest per node. The default is `DATAGRAM_BYTES_MAX`, enlarged if `nodes_max` exceeds `NODES_MAX`.
     """
 
     def __init__(
@@ -111,10 +108,10 @@ class Gossip:
         self._unreachable: frozenset[NodeId] = frozenset()
         self._removed: dict[NodeId, tuple[int, Micros]] = {}  # removed node -> (generation, end of quarantine)
         self._peers: set[NodeId] = set()
-        self._live: list[NodeId] = []
-        self._dead: list[NodeId] = []
+        self._reachable_peers: list[NodeId] = []
+        self._unreachable_peers: list[NodeId] = []
         self._classify_peers()
-        self._next_us: Micros = 0
+        self._next_round_us: Micros = 0
 
     # ---- read-only --------------------------------------------------------------------------------------------------
 
@@ -124,7 +121,7 @@ class Gossip:
 
     def deadline(self) -> Micros:
         """Return the time at which the next round is due."""
-        return self._next_us
+        return self._next_round_us
 
     def nodes(self) -> list[NodeId]:
         """Return all known nodes, starting with this one."""
@@ -205,15 +202,15 @@ class Gossip:
         self._classify_peers()
 
     def retune(self, policy: GossipPolicy) -> None:
-        """Replace the policy from the next round on. The MTU must not increase."""
+        """Replace the policy from the next round on. `mtu_bytes` must not increase."""
         assert policy.mtu_bytes <= self._policy.mtu_bytes
         self._policy = policy
 
     def retune_now(self, policy: GossipPolicy, now: Micros) -> None:
         """Replace the policy like `retune`, and bring the next round forward if the interval became shorter."""
-        if policy.interval_us < self._policy.interval_us and self._next_us > now:
+        if policy.interval_us < self._policy.interval_us and self._next_round_us > now:
             # The remaining wait shrinks in proportion, so nodes that are retuned together keep their different phases.
-            self._next_us = now + (self._next_us - now) * policy.interval_us // self._policy.interval_us
+            self._next_round_us = now + (self._next_round_us - now) * policy.interval_us // self._policy.interval_us
         self.retune(policy)
 
     def set_unreachable(self, nodes: Iterable[NodeId]) -> None:
@@ -227,14 +224,14 @@ class Gossip:
 
     def _tick(self, now: Micros, ready: GossipReady) -> None:
         """Start a round if one is due: advance the heartbeat, purge expired state and contact peers."""
-        if now < self._next_us:
+        if now < self._next_round_us:
             return
         interval = self._policy.interval_us
         if self.rounds == 0:
             # Add jitter, or nodes that start together would always gossip in the same millisecond.
-            self._next_us = now + 1 + self._rng.randrange(interval)
+            self._next_round_us = now + 1 + self._rng.randrange(interval)
         else:
-            self._next_us = max(self._next_us + interval, now + interval // 2)
+            self._next_round_us = max(self._next_round_us + interval, now + interval // 2)
         self.rounds += 1
         if self._policy.heartbeats:
             self._own_state.advance_heartbeat(self._own_state.heartbeat + 1)
@@ -258,8 +255,8 @@ class Gossip:
 
     def _pick_targets(self) -> list[NodeId]:
         """Pick `fanout` live peers, and sometimes an unreachable peer and a seed, as Cassandra's Gossiper does."""
-        live = self._live
-        dead = self._dead
+        live = self._reachable_peers
+        dead = self._unreachable_peers
         rng = self._rng
         targets = rng.sample(live, min(self._policy.fanout, len(live)))
         if dead and rng.random() < len(dead) / (len(live) + 1):
@@ -275,13 +272,13 @@ class Gossip:
         """Rebuild the lists of live and unreachable peers."""
         self._peers = {*self._members, *self._endpoints} - {self.node}
         peers = sorted(self._peers)
-        self._live = [peer for peer in peers if peer not in self._unreachable]
-        self._dead = [peer for peer in peers if peer in self._unreachable]
+        self._reachable_peers = [peer for peer in peers if peer not in self._unreachable]
+        self._unreachable_peers = [peer for peer in peers if peer in self._unreachable]
 
     def _build_push(self, *, pull: bool) -> Push:
         """Build a message with the state of random nodes (the injected bug `random_entries`)."""
         sampled = self._rng.sample(list(self._endpoints), min(self._policy.random_entries, len(self._endpoints)))
-        return Push(self._pack_deltas([(self._endpoints[node], None) for node in sampled]), pull)
+        return Push(pack_deltas([(self._endpoints[node], None) for node in sampled], self._policy.mtu_bytes), pull)
 
     # ---- the exchange -----------------------------------------------------------------------------------------------
 
@@ -290,12 +287,12 @@ class Gossip:
             if self._policy.count_stale_heartbeats:
                 ready.evidence += self._nodes_with_unchanged_heartbeat(message.digests)
             requests, offers = self._compare_digests(message.digests, now)
-            deltas = self._pack_deltas(offers) if self._policy.pull else ()
+            deltas = pack_deltas(offers, self._policy.mtu_bytes) if self._policy.pull else ()
             if requests or deltas:
                 ready.sends.append((sender, Ack(tuple(requests), deltas)))
         elif isinstance(message, Ack):
             self._merge(sender, message.deltas, now, ready)
-            deltas = self._pack_deltas(self._offers_for_digests(message.digests))
+            deltas = pack_deltas(self._offers_for_digests(message.digests), self._policy.mtu_bytes)
             if deltas:
                 ready.sends.append((sender, Ack2(deltas)))
         else:
@@ -313,17 +310,11 @@ class Gossip:
             and digest.heartbeat == self.heartbeat_of(digest.node)
         ]
 
-    def _compare_digests(
-        self, digests: tuple[Digest, ...], now: Micros
-    ) -> tuple[list[Digest], list[tuple[EndpointState, Digest | None]]]:
-        """Compare a peer's digests with the local copies, and return (requests, offers).
-
-        A request is a digest of a copy that the peer should update. An *offer* is a copy that is newer than the peer's,
-        paired with the peer's digest of it, or with None if the peer needs all of it.
-        """
+    def _compare_digests(self, digests: tuple[Digest, ...], now: Micros) -> tuple[list[Digest], list[Offer]]:
+        """Return digests of the local copies that are behind the peer's, and offers of those that are ahead."""
         states = self._endpoints
         requests: list[Digest] = []
-        offers: list[tuple[EndpointState, Digest | None]] = []
+        offers: list[Offer] = []
         for digest in digests[: self._nodes_max]:
             endpoint = states.get(digest.node)
             if endpoint is None or digest.generation > endpoint.generation:
@@ -343,48 +334,14 @@ class Gossip:
             offers.extend((endpoint, None) for node, endpoint in states.items() if node not in mentioned)
         return requests, offers
 
-    def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[tuple[EndpointState, Digest | None]]:
+    def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[Offer]:
         """Return the offers that answer the requests in a peer's ACK."""
-        offers: list[tuple[EndpointState, Digest | None]] = []
+        offers: list[Offer] = []
         for digest in digests[: self._nodes_max]:
             endpoint = self._endpoints.get(digest.node)
             if endpoint is not None and digest.generation <= endpoint.generation:
                 offers.append((endpoint, digest if digest.generation == endpoint.generation else None))
         return offers
-
-    def _pack_deltas(self, offers: list[tuple[EndpointState, Digest | None]]) -> tuple[Delta, ...]:
-        """Build deltas within the MTU. Heartbeats take priority over keys, so keys cannot starve failure detection."""
-        budget = self._policy.mtu_bytes
-        room = max(1, budget // DELTA_HEAD_BYTES_MAX)
-        if len(offers) > room or any(
-            digest is None or digest.max_version < endpoint.max_version for endpoint, digest in offers
-        ):
-            offers = sorted(offers, key=_offer_priority)[:room]
-        budget -= len(offers) * DELTA_HEAD_BYTES_MAX
-        deltas: list[Delta] = []
-        has_sent_key = False  # at least one key is always sent, so that a small MTU cannot stop progress
-        for endpoint, receiver in offers:
-            start = 0 if receiver is None else endpoint.start_version_for(receiver)
-            if start >= endpoint.max_version:
-                deltas.append(endpoint.heartbeat_delta())
-                continue
-            keys, cost = _keys_within_budget(endpoint.newer_than(start), budget, has_sent_key)
-            budget = budget - cost
-            has_sent_key = has_sent_key or bool(keys)
-            truncated = bool(endpoint.keys) and (keys[-1].version if keys else start) < _last_version(endpoint)
-            deltas.append(
-                Delta(
-                    endpoint.node,
-                    endpoint.generation,
-                    endpoint.heartbeat,
-                    endpoint.gc_version,
-                    keys,
-                    start,
-                    endpoint.max_version,
-                    truncated,
-                )
-            )
-        return tuple(deltas)
 
     def _merge(self, sender: NodeId, deltas: tuple[Delta, ...], now: Micros, ready: GossipReady) -> None:
         """Merge received deltas, and record the nodes whose generation or heartbeat advanced."""
@@ -458,30 +415,3 @@ class Gossip:
         for entry in new_keys:
             if not entry.deleted and entry.key.partition("/")[0] == RUMOUR:
                 ready.learned.append(RumourReceived(entry.key, origin, entry.version, sender, entry.value))
-
-
-def _offer_priority(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
-    """Return a sort key that puts first the offers for which the peer's copy is missing or furthest behind."""
-    endpoint, digest = offer
-    if digest is None:
-        return (False, -endpoint.max_version, -endpoint.heartbeat)
-    return (True, digest.max_version - endpoint.max_version, digest.heartbeat - endpoint.heartbeat)
-
-
-def _last_version(endpoint: EndpointState) -> int:
-    """Return the version of the most recently written key in a copy."""
-    return next(reversed(endpoint.keys.values())).version
-
-
-def _keys_within_budget(entries: list[KeyValue], budget: int, has_sent_key: bool) -> tuple[tuple[KeyValue, ...], int]:
-    """Return the longest prefix of `entries` that fits in `budget` bytes, and its size.
-
-    If the message has no key yet (`has_sent_key` is False), the first entry is included regardless of its size.
-    """
-    cost = 0
-    for count, entry in enumerate(entries):
-        size = len(entry.key.encode()) + len(entry.value.encode()) + KEY_FRAME_BYTES_MAX
-        if cost + size > budget and (has_sent_key or count):
-            return tuple(entries[:count]), cost
-        cost += size
-    return tuple(entries), cost

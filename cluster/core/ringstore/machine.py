@@ -5,7 +5,7 @@ Every node acts both as a *coordinator*, which forwards a client's request to th
 disk, and copies (*streams*) its ranges from its peers when it rejoins.
 
 `RingStore.step` takes one input, such as a message, and returns *effects*, such as messages to send and disk writes.
-The module `cluster.core.ringstore.ready` defines the input and effect types.
+The module `cluster.core.ringstore.effects` defines the input and effect types.
 
 Invariants:
 - Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall_us`.

@@ -1,15 +1,9 @@
 """The state that the components of one ring store node share: its rows, the ring, timers and pending output.
 
-The *ring store* is a leaderless replicated store in the style of Cassandra.
-
 The node does no I/O. It handles one input at a time (a *step*) and returns *effects* for its runtime to perform. For
 example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 
-The data of one key is a *row*, which maps columns to timestamped values, called *cells*. A deleted value leaves a cell
-called a *tombstone*. Keys are hashed to positions on a circle. The *ring* (`Ring`) lists the member nodes, and
-`Placement` uses it to divide the circle into numbered *ranges*.
-
-Invariant: cells enter `NodeState.rows` only once they are durable, so no read returns data that a crash could lose.
+Invariant: data enters `NodeState.rows` only once it is durable, so no read returns data that a crash could lose.
 """
 
 from __future__ import annotations
@@ -20,110 +14,16 @@ from heapq import heappop, heappush
 from typing import Any
 
 from cluster.core.policy import RingstorePolicy
-from cluster.core.ringstore.cells import EMPTY_ROW, Cell, Row, digest, merge_rows, newer_cells
+from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.messages import Message, Reply
-from cluster.core.ringstore.placement import Placement, token_of
+from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ready import Hint, Persist, Send, SendReply, StoreEffect, Trace
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring, merge_ring
+from cluster.core.ringstore.rows import Rows
 from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import Micros, NodeId, Rng
 
 NEVER_US: Micros = 1 << 62
-LEAVES_PER_RANGE = 16
-
-
-class Rows:
-    """The node's rows by key, with the hashes that replicas compare to find the rows that differ.
-
-    Each row has a hash, its *digest*. Each range is split into `LEAVES_PER_RANGE` buckets, called *leaves* as in a
-    Merkle tree. A leaf's hash is the XOR of the digests of its rows.
-    """
-
-    def __init__(self, placement: Placement) -> None:
-        self._rows: dict[str, Row] = {}
-        self._hashes: dict[str, int] = {}
-        self.rebuild_leaf_hashes(placement)
-
-    def __len__(self) -> int:
-        return len(self._rows)
-
-    def get(self, key: str) -> Row:
-        return self._rows.get(key, EMPTY_ROW)
-
-    def keys(self) -> list[str]:
-        return list(self._rows)
-
-    def digest(self, key: str) -> int:
-        return self._hashes.get(key, 0)
-
-    def merge(self, key: str, cells: Row) -> dict[str, Cell]:
-        """Merge `cells` into a row, and return those that were newer than the stored ones."""
-        before = self.get(key)
-        new = newer_cells(before, cells)
-        if new:
-            after = merge_rows((before, new))
-            old_digest = self._hashes.get(key, 0)
-            new_digest = digest(after)
-            self._rows[key] = after
-            self._hashes[key] = new_digest
-            self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= old_digest ^ new_digest
-        return new
-
-    def keys_in_range(self, after: int, end: int) -> list[str]:
-        """Return the keys whose positions are in the interval (after, end], which need not be a numbered range."""
-        if after < end:
-            return [key for key in self._rows if after < token_of(key) <= end]
-        return [key for key in self._rows if token_of(key) > after or token_of(key) <= end]
-
-    def clear(self) -> None:
-        self._rows.clear()
-        self._hashes.clear()
-        self.rebuild_leaf_hashes(self._placement)
-
-    def purge(self, key: str, column: str, stamp: int) -> None:
-        """Remove the tombstone with the timestamp `stamp`, unless it has since been overwritten."""
-        before = self.get(key)
-        cell = before.get(column)
-        if cell is None or cell.value is not None or cell.stamp != stamp:
-            return
-        after = {name: kept for name, kept in before.items() if name != column}
-        old_digest = self._hashes.pop(key, 0)
-        self._rows.pop(key)
-        if after:
-            self._rows[key] = after
-            self._hashes[key] = digest(after)
-        self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= old_digest ^ self._hashes.get(key, 0)
-
-    def tombstones(self, before: int) -> tuple[tuple[str, str, int], ...]:
-        """Return (key, column, timestamp) for every tombstone older than `before`."""
-        cells = ((key, column, cell) for key, row in self._rows.items() for column, cell in row.items())
-        return tuple(
-            (key, column, cell.stamp) for key, column, cell in cells if cell.value is None and cell.stamp < before
-        )
-
-    def leaf_hashes(self, range_index: int) -> tuple[int, ...]:
-        """Return the hash of each leaf of a range."""
-        return tuple(self._leaves[range_index])
-
-    def rows_in_leaves(self, range_index: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
-        """Return the rows of a range that are in the leaves with the indexes `leaves`."""
-        return {
-            key: dict(row)
-            for key, row in self._rows.items()
-            if leaf_of(key) in leaves and self._placement.range_of(key) == range_index
-        }
-
-    def rebuild_leaf_hashes(self, placement: Placement) -> None:
-        """Rebuild the leaf hashes for the ranges of a new placement."""
-        self._placement = placement
-        self._leaves = [[0] * LEAVES_PER_RANGE for _ in placement.ranges]
-        for key, value in self._hashes.items():
-            self._leaves[placement.range_of(key)][leaf_of(key)] ^= value
-
-
-def leaf_of(key: str) -> int:
-    """Return the index of the leaf that holds `key` within its range."""
-    return token_of(key) % LEAVES_PER_RANGE
 
 
 class NodeState:
@@ -197,13 +97,13 @@ class NodeState:
         """Emit a diagnostic event, as a `Trace` effect."""
         self.effects.append(Trace(event, fields))
 
-    def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
-        """Merge `members` into the ring, persist any change, and return whether the ring changed."""
+    def update_ring(self, entries: Iterable[tuple[NodeId, Member]]) -> bool:
+        """Merge `entries` into the ring, persist any change, and return whether the ring changed."""
         before = self.placement.ring
-        ring = merge_ring(self.placement.ring, members)
+        ring = merge_ring(self.placement.ring, entries)
         if ring == before:
             return False
-        self.persist(ring=tuple((node, member) for node, member in ring.items() if before.get(node) != member))
+        self.persist(ring=tuple((node, entry) for node, entry in ring.items() if before.get(node) != entry))
         self.placement = Placement(ring, dict(self.policy.factors))
         self.rows.rebuild_leaf_hashes(self.placement)
         return True

@@ -1,6 +1,6 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`). A *comparison*, or
+A range is divided into *leaves*: buckets of rows with one hash each (see `rows.Rows`). A *comparison*, or
 session, repairs one range. A *round* runs one comparison for each range that this node coordinates.
 
 Invariants:
@@ -18,7 +18,8 @@ import msgspec
 
 from cluster.core.ringstore.cells import Cell, Row, merge_rows, newer_cells, newest_stamp
 from cluster.core.ringstore.messages import DifferingRows, LeafHashes, Mutate
-from cluster.core.ringstore.node_state import LEAVES_PER_RANGE, NodeState, leaf_of
+from cluster.core.ringstore.node_state import NodeState
+from cluster.core.ringstore.rows import LEAVES_PER_RANGE, leaf_of
 from cluster.core.types import MS, Micros, NodeId
 
 SESSIONS_MAX = 4  # concurrent comparisons; the other ranges wait

@@ -1,0 +1,92 @@
+"""The simulated clients that a script or the debugger adds to the workload."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from cluster.commands import model
+from cluster.core.kv.ops import Get, Operation, Put, Reply
+from cluster.core.policy import ClientPolicy
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.sim.clients import SLOTS_PER_CLIENT, TIMEOUTS_US, Client
+from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
+
+if TYPE_CHECKING:
+    from cluster.sim.world import World
+
+# The pause between operations of `SteadyWriter`, and between retries of a script operation.
+STEADY_INTERVAL_US: Micros = 50 * MS
+_FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clients
+
+
+class SteadyWriter(Client):
+    """Writes at a fixed rate and fails over quickly, so that a script can tell whether writes have stopped.
+
+    The other clients are unsuitable for this, because they can go a second without writing even in a healthy cluster.
+    """
+
+    def __init__(self, world: World, number: int) -> None:
+        super().__init__(world, number, STEADY_INTERVAL_US)
+        self._timeout_us = TIMEOUTS_US[0]
+        self._switches_nodes = False
+
+    def _retry_policy(self) -> ClientPolicy:
+        return self._world.policy.client
+
+    def _choose_operation(self) -> Operation:
+        self._values_written += 1
+        return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written))
+
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
+        self._schedule_next(STEADY_INTERVAL_US)
+
+
+class SingleOperationClient(Client):
+    """Runs one operation from a script or the debugger.
+
+    `on_success(reply, node)` is called on success, and `on_failure(reason)` if the command timeout passes first.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        number: int,
+        operation: Operation,
+        on_failure: Callable[[str], None],
+        on_success: Callable[[Reply, NodeId], None] | None = None,
+    ) -> None:
+        super().__init__(world, _FIRST_USER_CLIENT_NUMBER + number, STEADY_INTERVAL_US)
+        self._requested_operation = operation
+        self._on_failure = on_failure
+        self._until_us = world.now + COMMAND_TIMEOUT_US
+        self._on_success = on_success
+        if isinstance(operation, Put):
+            world.user_keys.add(operation.key)
+
+    def _retry_policy(self) -> ClientPolicy:
+        return self._world.policy.client
+
+    def _choose_operation(self) -> Operation:
+        return self._requested_operation
+
+    def _remember_reply(self, operation: Operation, reply: Reply) -> None:
+        """Remember nothing, so that a user's key is never mistaken for one of the workload's slots."""
+
+    def _write_history_line(self, *_: object) -> None:
+        """Record nothing: a user may write the same value twice, which the checker's history does not allow."""
+
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
+        if reply.outcome == "ok":
+            if self._on_success is not None:
+                self._on_success(reply, self.target)
+        elif self._world.now < self._until_us:
+            self._world.call_later(STEADY_INTERVAL_US, self.start_next_operation, None)
+        else:
+            self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")
+
+
+def to_client_operation(command: model.Put | model.Get) -> Operation:
+    """Convert a `put` or `get` command to a client operation."""
+    return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)
