@@ -28,8 +28,8 @@ from cluster.maelstrom.outbox import Clock
 from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MAX, IN_FLIGHT, TYPES_MAX
 
 # An inbox is full once it exceeds either of these two limits.
-QUEUE_MESSAGES_MAX: Final = 10_000
-QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
+INBOX_MESSAGES_MAX: Final = 10_000
+INBOX_BYTES_MAX: Final = 8 * 1024 * 1024
 # A full inbox still accepts messages up to this multiple of its limits, because throttling takes effect only after the
 # current read, and never applies to clients and services.
 _OVERFLOW_FACTOR = 3
@@ -62,7 +62,7 @@ class Inbox:
         self.last_input_us: Micros = 0
 
     def has_room(self, limit_factor: float = 1) -> bool:
-        return self.queued < QUEUE_MESSAGES_MAX * limit_factor and self.queued_bytes < QUEUE_BYTES_MAX * limit_factor
+        return self.queued < INBOX_MESSAGES_MAX * limit_factor and self.queued_bytes < INBOX_BYTES_MAX * limit_factor
 
     def consume(self, size_bytes: int, now_us: Micros) -> None:
         """Remove bytes from the start of `buffer`."""
@@ -200,7 +200,7 @@ class Network:
         inbox = link.target
         inbox.queued += 1
         inbox.queued_bytes += size_bytes
-        if inbox.queued <= QUEUE_MESSAGES_MAX and inbox.queued_bytes <= QUEUE_BYTES_MAX:
+        if inbox.queued <= INBOX_MESSAGES_MAX and inbox.queued_bytes <= INBOX_BYTES_MAX:
             inbox.progress_us = self._clock.lab_us
         elif not self._throttle(link):
             self.overflowed.add(inbox.name)

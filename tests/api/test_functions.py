@@ -9,7 +9,7 @@ import json
 import pytest
 
 import faultline
-from cluster.sweep import seeds
+from cluster.sweep import engines
 from tests.api.projects import assert_nothing_left, processes_of
 from tui.cli import run
 
@@ -100,7 +100,7 @@ def test_interrupted_simulation_has_no_verdict(monkeypatch):
     def interrupt(setup):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(seeds, "run_whole_script", interrupt)
+    monkeypatch.setattr(engines, "run_whole_script", interrupt)
     with pytest.raises(KeyboardInterrupt):
         faultline.simulate()
 

@@ -188,10 +188,10 @@ class EtcdKv:
     async def close(self) -> None:
         await self._members.close()
 
-    async def _read(self, stub: str, method: str, request: Any) -> Any:
+    async def _read(self, service: str, method: str, request: Any) -> Any:
         """Send a read, and retry it on other members until the timeout. Raise `Refused` if it fails.
 
-        `stub` names the gRPC service and `method` its method, such as "kv" and "Range".
+        `service` and `method` name the gRPC call, such as "kv" and "Range".
         """
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + self._members.timeout_s
@@ -200,17 +200,17 @@ class EtcdKv:
         while True:
             attempts += 1
             try:
-                return await self._members.call(stub, method, request, self._members.timeout_s / members)
+                return await self._members.call(service, method, request, self._members.timeout_s / members)
             except rpc.AioRpcError as error:
                 # Try every member, even if a stall of this machine has already used up the timeout.
                 if error.code() in _REJECTION_CODES or (clock() >= deadline_s and attempts >= members):
                     raise Refused(_describe_error(error)) from error
             await asyncio.sleep(_RETRY_INTERVAL_S)
 
-    async def _write(self, stub: str, method: str, request: Any) -> Any:
+    async def _write(self, service: str, method: str, request: Any) -> Any:
         """Send a write once. Raise `Refused` if etcd rejected it, or `OutcomeUnknown` for any other failure."""
         try:
-            return await self._members.call(stub, method, request)
+            return await self._members.call(service, method, request)
         except rpc.AioRpcError as error:
             raise (Refused if error.code() in _REJECTION_CODES else OutcomeUnknown)(_describe_error(error)) from error
 

@@ -140,7 +140,7 @@ class ServerRouter:
         self._pids: dict[NodeId, int] = {}
         self._bypasses = BypassDetector(self._names, self._pids, outbox)
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
-        self._finish_request: int | None = None
+        self._finish_request_id: int | None = None
         self._tick_due_us: Micros = 0
         self._counted_us: Micros = 0
         self._is_stopping = False
@@ -233,24 +233,24 @@ class ServerRouter:
                 self._clock.set_frozen(is_frozen)
             case control.SetPaused(nodes=nodes):
                 self._workload.paused = set(nodes)
-            case control.RunCommand(request=request, text=text):
-                self._run_command(request, parse(text, OWN_LAB))
-            case control.DrainOutput(request=request, node=process):
+            case control.RunCommand(request=request_id, text=text):
+                self._run_command(request_id, parse(text, OWN_LAB))
+            case control.DrainOutput(request=request_id, node=process):
                 self._forget_process(process)
                 self._report_output()
-                self._outbox.send(control.Response(request))
-            case control.AwaitCluster(request=request):
-                self._tasks.create_task(self._await_cluster(request))
+                self._outbox.send(control.Response(request_id))
+            case control.AwaitCluster(request=request_id):
+                self._tasks.create_task(self._await_cluster(request_id))
 
-    def _run_command(self, request: int, command: model.Command) -> None:
+    def _run_command(self, request_id: int, command: model.Command) -> None:
         if isinstance(command, model.Put | model.Get):
-            self._workload.run_operation(request, command)
+            self._workload.run_operation(request_id, command)
         else:  # the supervisor sends no other command than `finish`
-            self._finish_request = request
+            self._finish_request_id = request_id
             self._workload.request_final_reads()
 
-    async def _await_cluster(self, request: int) -> None:
-        """Respond to the supervisor's request numbered `request` once the workload can start.
+    async def _await_cluster(self, request_id: int) -> None:
+        """Respond to `request_id` once the workload can start.
 
         Wait for the workload's clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
         """
@@ -271,7 +271,7 @@ class ServerRouter:
         for node, pid in list(self._pids.items()):  # a server may open more ports after it has become ready
             await self._monitors[node].check_listeners(pid)
         self._report_traffic()
-        self._outbox.send(control.Response(request))
+        self._outbox.send(control.Response(request_id))
         self._wakeup.set()
 
     # ---- servers and adapters ---------------------------------------------------------------------------------------
@@ -334,11 +334,11 @@ class ServerRouter:
             if self._proxy.refusals.pop(refusal, 0):
                 self._outbox.report_problem("", refusal, text, control.Severity.WARNING)
         self._outbox.flush_problems()
-        if self._finish_request is not None and self._workload.is_finished and not self._bypasses.is_busy:
+        if self._finish_request_id is not None and self._workload.is_finished and not self._bypasses.is_busy:
             self._report_traffic()
             self._outbox.flush_problems(force=True)
-            self._outbox.send(control.Response(self._finish_request))
-            self._finish_request = None
+            self._outbox.send(control.Response(self._finish_request_id))
+            self._finish_request_id = None
         elif now - self._counted_us >= _COUNT_INTERVAL_US:
             self._report_traffic()
 

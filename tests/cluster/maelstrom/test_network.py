@@ -9,7 +9,7 @@ import pytest
 from cluster.core.types import MS, SECOND
 from cluster.maelstrom.control import Severity
 from cluster.maelstrom.message import LineSplitter
-from cluster.maelstrom.network import QUEUE_MESSAGES_MAX, STALL_TIMEOUT_US
+from cluster.maelstrom.network import INBOX_MESSAGES_MAX, STALL_TIMEOUT_US
 from cluster.telemetry.traffic import DELIVERED, DROPPED
 from tests.cluster.maelstrom.harness import Harness
 
@@ -78,20 +78,20 @@ def test_duplicating_link_delivers_two_copies():
 def test_full_queue_throttles_the_sender_until_the_receiver_reads():
     lab = Harness()
     lab.not_reading.add("n1")
-    lab.write_lines("n0", *[PING] * (QUEUE_MESSAGES_MAX + 1))
+    lab.write_lines("n0", *[PING] * (INBOX_MESSAGES_MAX + 1))
     lab.run(10 * MS)
     assert list(lab.engine.network.throttled) == ["n0"]
     assert [(problem.node, problem.severity) for problem in lab.problems] == [("n0", Severity.WARNING)]
     lab.not_reading.clear()
     lab.settle()
     assert not lab.engine.network.throttled
-    assert len(lab.received["n1"]) == QUEUE_MESSAGES_MAX + 1
+    assert len(lab.received["n1"]) == INBOX_MESSAGES_MAX + 1
 
 
 def test_stalled_receiver_loses_messages_instead_of_blocking_the_sender():
     lab = Harness()
     lab.not_reading.add("n1")
-    lab.write_lines("n0", *[PING] * (QUEUE_MESSAGES_MAX + 1))
+    lab.write_lines("n0", *[PING] * (INBOX_MESSAGES_MAX + 1))
     lab.run(STALL_TIMEOUT_US + 20 * MS)
     lab.write_lines("n0", PING)
     assert not lab.engine.network.throttled
