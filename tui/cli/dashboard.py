@@ -1,7 +1,7 @@
 """The life cycle of every full-screen command: `require_terminal`, then `build_app`, then `run_app`.
 
-To keep input latency low, modules are loaded early and long-lived objects are excluded from garbage collection. The
-terminal is restored however the dashboard exits.
+To keep input latency low, long-lived objects are excluded from garbage collection. The terminal is restored however
+the dashboard exits.
 """
 
 from __future__ import annotations

@@ -25,8 +25,8 @@ class InterceptionState(ModeState, frozen=True):
     """Whether the timeline's interception keys, which deliver, drop or edit a message, apply to the selection.
 
     Attributes:
-        selects_pending_message: True if the selected message has not been delivered yet, because the user has held it
+        selects_waiting_message: True if the selected message has not been delivered yet, because the user has held it
             back or frozen the lab.
     """
 
-    selects_pending_message: bool = False
+    selects_waiting_message: bool = False

@@ -3,7 +3,7 @@
 The navigation keys are inherited from the debugger. This module adds the keys that intercept messages. For example, the
 user can *hold* all messages of one type, which stops their delivery, and then deliver, drop, delay or edit each one.
 
-A message is *pending* if it is held, or if it is in flight while the lab is frozen.
+A message is *waiting* if it is held, or if it is in flight while the lab is frozen.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
-NOT_PENDING_NOTICE = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
+NOT_WAITING_NOTICE = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
 NO_MESSAGE_NOTICE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
 READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 
@@ -72,9 +72,9 @@ class UserNodeTimelineController(DebuggerController):
             "hold-type": partial(self._propose_rule, "hold"),
             "break-on-type": partial(self._propose_rule, "break on"),
             "step-message": partial(self.run_command, "step"),
-            "deliver-message": partial(self._apply_to_pending, "deliver"),
+            "deliver-message": partial(self._apply_to_waiting, "deliver"),
             "deliver-all": partial(self.run_command, "deliver all"),
-            "drop-held": partial(self._apply_to_pending, "drop"),
+            "drop-held": partial(self._apply_to_waiting, "drop"),
             "delay-message": self._propose_delay,
             "duplicate-message": self._duplicate,
             "edit-message": self._propose_edit,
@@ -88,7 +88,7 @@ class UserNodeTimelineController(DebuggerController):
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         ui = super().reconcile(before, ui)
         row = selection.selected_row(self._view, ui) if ui.screen == "timeline" else None
-        return ui.changed(InterceptionState, selects_pending_message=row is not None and row.kind == HELD)
+        return ui.changed(InterceptionState, selects_waiting_message=row is not None and row.kind == HELD)
 
     def row_text(self) -> str:
         panes = (message.rows, why.rows)
@@ -100,23 +100,23 @@ class UserNodeTimelineController(DebuggerController):
     def _selected_message(self) -> ObservedMessage | None:
         return message.selected_message(self._view, self._store.ui)
 
-    def _require_pending_message(self) -> ObservedMessage | None:
-        """Return the selected message if it is pending. Otherwise show a notice and return None."""
-        if self._store.ui.of(InterceptionState).selects_pending_message:
+    def _require_waiting_message(self) -> ObservedMessage | None:
+        """Return the selected message if it is waiting. Otherwise show a notice and return None."""
+        if self._store.ui.of(InterceptionState).selects_waiting_message:
             return self._selected_message
-        self._navigator.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_PENDING_NOTICE)
+        self._navigator.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_WAITING_NOTICE)
         return None
 
-    def _apply_to_pending(self, verb: str) -> None:
-        if (selected := self._require_pending_message()) is not None:
+    def _apply_to_waiting(self, verb: str) -> None:
+        if (selected := self._require_waiting_message()) is not None:
             self.run_command(f"{verb} m{selected.record.id}")
 
     def _propose_delay(self) -> None:
-        if (selected := self._require_pending_message()) is not None:
+        if (selected := self._require_waiting_message()) is not None:
             self._line.open(f"delay m{selected.record.id} 500ms")
 
     def _propose_edit(self) -> None:
-        if (selected := self._require_pending_message()) is not None:
+        if (selected := self._require_waiting_message()) is not None:
             self._line.open(f"edit m{selected.record.id} ")
 
     def _duplicate(self) -> None:

@@ -4,7 +4,7 @@ An `ObservedRun` turns the lab's events into the *trace* that the timeline draws
 "n3 crashed".
 
 In a running lab, the user can hold messages back or freeze the lab, and then deliver or drop each undelivered message.
-These *pending* messages are drawn below the trace.
+These *waiting* messages are drawn below the trace.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class UserNodeTimeline(PollingTimeline):
         self, get_cluster_view: Callable[[], ClusterView], is_shown: Callable[[], bool], save_export: WriteFile | None
     ) -> None:
         self._get_cluster_view = get_cluster_view
-        self._pending_by_link: tuple[tuple[int, ...], ...] = ()
+        self._waiting_by_link: tuple[tuple[int, ...], ...] = ()
         self._restarted: ObservedRun | None = None
         self._events: list[Event] = []  # not passed to the run yet, because a query may be reading it in a thread
         # The lab always logs the messages between user-supplied nodes, so tracing can begin at once.
@@ -92,20 +92,20 @@ class UserNodeTimeline(PollingTimeline):
         run.merge_until(END_OF_TIME_US if self._get_cluster_view().closed else run.reported_us)
 
     async def _redraw_if_changed(self) -> None:
-        pending = self._find_pending_messages()
-        if self._has_trace_changed() or pending != self._pending_by_link:
-            self._pending_by_link = pending
+        waiting = self._find_waiting_messages()
+        if self._has_trace_changed() or waiting != self._waiting_by_link:
+            self._waiting_by_link = waiting
             await self._redraw()
 
     def _draw_trace(self) -> Branch:
-        """Return the diagram rows of the trace, followed by one row for each link that has pending messages."""
+        """Return the diagram rows of the trace, followed by one row for each link that has waiting messages."""
         branch = super()._draw_trace()
         end = branch.step_count
-        pending = (DiagramRow(HELD, end, end, branch.length_us, link) for link in self._pending_by_link)
-        return replace(branch, rows=(*branch.rows, *pending))
+        waiting = (DiagramRow(HELD, end, end, branch.length_us, link) for link in self._waiting_by_link)
+        return replace(branch, rows=(*branch.rows, *waiting))
 
-    def _find_pending_messages(self) -> tuple[tuple[int, ...], ...]:
-        """Return the IDs of the pending messages, grouped by link, oldest first."""
+    def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
+        """Return the IDs of the waiting messages, grouped by link, oldest first."""
         is_frozen = self._get_cluster_view().frozen
         links: dict[tuple[str, str], list[int]] = {}
         for number, record in sorted(self._debugger.run.undelivered.items()):

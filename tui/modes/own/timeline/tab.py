@@ -1,6 +1,6 @@
 """The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes.
 
-The user can hold messages back or freeze the lab. A message that this keeps from its receiver is *pending*.
+The user can hold messages back or freeze the lab. A message that this keeps from its receiver is *waiting*.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class UserNodeTimelineTab(TimelineTab):
 
     def __init__(self, context: Context, debugger: TimelineHost, save_export: WriteFile | None) -> None:
         super().__init__(context, debugger)
-        self.auto_scroll = _PendingMessageAutoScroll(context.store)
+        self.auto_scroll = _WaitingMessageAutoScroll(context.store)
         self._save_export = save_export
         self._timeline: UserNodeTimeline | None = None
         self._expects_messages = False  # whether the next logged messages are the result of an operator's command
@@ -74,16 +74,16 @@ class UserNodeTimelineTab(TimelineTab):
             self._dashboard.run_in_background(self._timeline.refresh(), "timeline")
 
 
-class _PendingMessageAutoScroll(AutoScroll):
-    """Follows the pending messages, if there are any, instead of the newest row."""
+class _WaitingMessageAutoScroll(AutoScroll):
+    """Follows the waiting messages, if there are any, instead of the newest row."""
 
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view.
 
-        A selected message stays selected while it is pending. Afterwards, or if the selection follows the end of the
+        A selected message stays selected while it is waiting. Afterwards, or if the selection follows the end of the
         timeline, select the first of these that exists:
         1. The message at which a breakpoint froze the lab.
-        2. The oldest pending message.
+        2. The oldest waiting message.
         3. The delivery or loss of the previously selected message.
         4. The newest row.
         """
@@ -93,18 +93,18 @@ class _PendingMessageAutoScroll(AutoScroll):
         if new_view.branch is old.branch:
             return state
         row = selection.selected_row(old, ui)
-        was_pending = row is not None and row.kind == HELD
+        was_waiting = row is not None and row.kind == HELD
         rows = selection.expand_folds(new_view.branch, state.expanded_folds)
-        if not was_pending and (state.step_override != new_view.branch.step_count or state.match_number):
+        if not was_waiting and (state.step_override != new_view.branch.step_count or state.match_number):
             return state
-        # Pending messages are listed last, so their row indexes change whenever rows are added.
-        pending = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
-        if not pending:
-            handled = selection.selected_message(old, ui) if was_pending else 0
+        # Waiting messages are listed last, so their row indexes change whenever rows are added.
+        waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
+        if not waiting:
+            handled = selection.selected_message(old, ui) if was_waiting else 0
             index = selection.index_rows(new_view.branch, state.expanded_folds).row_by_message.get(handled)
             if index is not None:
                 return replace(state, row=index, message_id=handled, step_override=0)
             return replace(state, row=max(0, len(rows) - 1), message_id=0, step_override=new_view.branch.step_count)
         preferred = (selection.selected_message(old, ui), self._store.view.traffic.interception.stopped_at)
-        number = next((number for number in preferred if number in pending), min(pending))
-        return replace(state, row=pending[number], message_id=number, step_override=new_view.branch.step_count)
+        number = next((number for number in preferred if number in waiting), min(waiting))
+        return replace(state, row=waiting[number], message_id=number, step_override=new_view.branch.step_count)
