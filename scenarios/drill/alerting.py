@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from scenarios.drill.log import BatchResult
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.observations import AlertState
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec

@@ -5,7 +5,7 @@ A batch is one run of the service's workload. The trainee sees its number, its `
 
 from __future__ import annotations
 
-from scenarios.drill.log import BatchResult
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.trends import BatchState, ObservedBatch
 

@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.observations import Change
-from scenarios.drill.scoring import ActionRecord, BatchResult
 
 # The start time of the running batch, and its settings.
 RunningBatch = tuple[float, Mapping[str, str]]

@@ -18,7 +18,7 @@ from statistics import fmean, median
 
 import msgspec
 
-from scenarios.drill.debrief import describe_comparability
+from scenarios.drill.debrief.score_breakdown import describe_comparability
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.results import Result, find_spec
 from scenarios.drill.score import PART_NAMES, Reason

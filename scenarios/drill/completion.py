@@ -10,7 +10,7 @@ from __future__ import annotations
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import VERBS, Verb, command_name, parse_action, resolve_alias
 from scenarios.drill.plan import Plan
-from scenarios.drill.scoring import HINT_COST
+from scenarios.drill.score import HINT_COST
 from scenarios.spec.model import IncidentSpec
 
 USAGES = {

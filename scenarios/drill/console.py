@@ -18,11 +18,14 @@ from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
+from scenarios.drill.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.actions import DrillAction, LineId, Verb, command_name
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
-from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, current_pins, is_resolve_accepted, last_action
-from scenarios.drill.observations import BatchObservation, ObservedLine
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import BatchObservation
+from scenarios.drill.recovery import is_resolve_accepted
 
 ALREADY_ACKNOWLEDGED = "already acknowledged"
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"

@@ -13,10 +13,10 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import Batch
-from scenarios.drill.scoring import BatchResult
 
 # What `Driver.change_setting` returns for a change that affects the running batch.
 APPLIED_IMMEDIATELY = "applied immediately"

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill import plan as incident_plan
 from scenarios.drill.actions import DrillAction, is_basic_script
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
@@ -20,12 +19,14 @@ from scenarios.drill.effects import is_measured_fix, load_shipped
 from scenarios.drill.impact_units import describe_live_batch
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
-from scenarios.drill.lab import faults
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.driver import LabDriver
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.lab.truth import build_lab_rubric
-from scenarios.drill.plan import Plan
+from scenarios.drill.plan import Plan, plan_incident_drill
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.selection import SEEDED_SLUGS
 from scenarios.drill.session import DrillSession
@@ -37,7 +38,7 @@ def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
 
     Raise `UsageError` if the incident has no drill.
     """
-    spec = faults.build_spec(seed) if slug == faults.LAB else load_incident(slug).spec
+    spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
     if not spec.drill.diagnoses:
         raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/drill-spec.md)")
     return spec
@@ -45,13 +46,13 @@ def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a drill at the difficulty `level`. `batches` limits the runs of the workload; 0 uses the level's default."""
-    if spec.slug == faults.LAB:
-        return faults.plan_lab_drill(seed, level, batches)
+    if spec.slug == LAB:
+        return plan_lab_drill(seed, level, batches)
     measured = load_shipped(spec.slug)
     harmless = measured.harmless if measured is not None else ()
     helpful = measured.helpful_settings if measured is not None else ()
     others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
-    return incident_plan.plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
+    return plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
 
 
 def create_session(
@@ -74,9 +75,9 @@ def create_session(
         blind: Whether the incident's name is hidden from the trainee.
     """
     journal = Journal(listener, partial(describe_live_batch, spec.slug, spec.drill))
-    measured = None if spec.slug == faults.LAB else load_shipped(spec.slug)
+    measured = None if spec.slug == LAB else load_shipped(spec.slug)
     driver: Driver
-    if spec.slug == faults.LAB:
+    if spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
         requires_detail = bool(rubric.detail_question) and not is_basic_script(script)
         driver = LabDriver(

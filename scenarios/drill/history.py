@@ -26,8 +26,10 @@ from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.drill.effects import Effects, load_effects
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import DrillLog
 from scenarios.drill.plan import LEVELS
-from scenarios.drill.scoring import CURRENT_RULES, MAX_POINTS, PART_NAMES, DrillLog, Score, score_drill
+from scenarios.drill.score import MAX_POINTS, PART_NAMES, Score
+from scenarios.drill.scoring import CURRENT_RULES, score_drill
 from scenarios.drill.team import Team
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec

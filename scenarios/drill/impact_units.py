@@ -16,8 +16,9 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from scenarios.drill.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import SERVED_MIN, BatchResult, DrillLog
+from scenarios.drill.log import DrillLog
 from scenarios.spec.drill import DrillSpec
 from scenarios.verdict.metrics import expression_sources
 

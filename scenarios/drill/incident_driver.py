@@ -23,6 +23,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import pack_directory
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.ground_truth import GroundTruth
@@ -30,8 +31,8 @@ from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
-from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
-from scenarios.drill.scoring import BatchResult
+from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.releases import baseline_uses_fixed_variant
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome
 from scenarios.spec.model import IncidentSpec, parse_setting, resolve_settings

@@ -10,7 +10,7 @@ from typing import Final
 from cluster.commands import verb_at
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import TEXT_CHARS_MAX
-from scenarios.drill.debrief import describe_key_signal
+from scenarios.drill.debrief.diagnosis import describe_key_signal
 from scenarios.drill.driver import ResultCallback
 from scenarios.drill.session import DrillSession
 from scenarios.drill.team import Member, NotPermitted, Role

@@ -16,19 +16,12 @@ from collections.abc import Callable, Sequence
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from scenarios.drill.log import (
-    REPEAT_LABEL,
-    ActionRecord,
-    BatchResult,
-    DrillLog,
-    Pause,
-    Remark,
-    clean_streak_start_s,
-    describe_batch,
-    is_repeat,
-)
+from scenarios.drill.action_records import ActionRecord
+from scenarios.drill.batch_result import BatchResult, describe_batch
+from scenarios.drill.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.recovery import clean_streak_start_s
 from scenarios.records.outcome import AlertFired
 
 Listener = Callable[[str], None]

@@ -15,136 +15,20 @@ An *instructor* may supervise the drill. In a *team drill*, several trainees, th
 from __future__ import annotations
 
 from collections.abc import Sequence
-from enum import StrEnum
 from itertools import takewhile
 
 import msgspec
 from msgspec import UNSET, UnsetType
 
-from scenarios.drill.actions import DrillAction, Verb, command_name
-from scenarios.drill.ground_truth import GroundTruth
+from scenarios.drill.action_records import ActionRecord
+from scenarios.drill.batch_result import SERVED_MIN as SERVED_MIN  # MOVED
+from scenarios.drill.batch_result import BatchResult as BatchResult  # MOVED
 from scenarios.drill.plan import Plan
 from scenarios.drill.team import Member
 from scenarios.records.outcome import AlertFired
 
-RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
-SERVED_MIN = 0.9  # the share of its expected work that a clean batch must complete
 REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
-_FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
-
-
-class BatchResult(msgspec.Struct, frozen=True):
-    """The result of a completed batch. Times are seconds since the drill started.
-
-    Attributes:
-        affected: The incident affected the batch; false for a baseline batch.
-        settings: The settings that the batch ran with.
-        evidence_files: Prefixes of the log files that show the root cause.
-        served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
-        truth: The facts that the trainee's answers are scored against. They stay hidden until the drill ends.
-        host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
-    """
-
-    number: int
-    affected: bool = msgspec.field(name="struck")
-    began_s: float
-    ended_s: float
-    verdict: str
-    violations: int
-    settings: dict[str, str] = msgspec.field(name="toggles")
-    run_dir: str
-    evidence_files: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
-    served: float = 1.0
-    host_overloaded: bool = msgspec.field(default=False, name="busy")
-    truth: GroundTruth = GroundTruth()
-
-    @property
-    def clean(self) -> bool:
-        """Whether the batch had no violations and completed enough work, which a stopped service does not."""
-        return self.served >= SERVED_MIN and self.has_no_impact
-
-    @property
-    def unserved(self) -> float:
-        """The share of the expected work that was not completed; 0 if `served` is at least `SERVED_MIN`."""
-        return 0.0 if self.served >= SERVED_MIN else 1 - self.served
-
-    @property
-    def has_no_impact(self) -> bool:
-        """Whether the batch had no violations. This is the first of the two conditions of `clean`."""
-        # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
-        # at all.
-        return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
-
-    @property
-    def invalid(self) -> bool:
-        """Whether the batch cannot be scored: an overloaded host, an ERROR verdict, or an unclean baseline batch."""
-        return self.host_overloaded or self.verdict == "ERROR" or (not self.affected and not self.clean)
-
-
-def format_violations(count: int) -> str:
-    """Format a count as `1 violation` or `10 violations`."""
-    return f"{count} violation{'' if count == 1 else 's'}"
-
-
-def describe_batch(batch: BatchResult) -> str:
-    """Describe the result of a batch in a few words."""
-    if batch.host_overloaded:
-        return "not scored (host overloaded)"
-    if batch.invalid:
-        return "not scored (no valid result)"
-    if batch.violations or batch.clean:
-        return format_violations(batch.violations) if batch.violations else "clean"
-    return f"no violations, but only {batch.served:.0%} of requests served"
-
-
-class ActionOutcome(StrEnum):
-    """What an action achieved, where that matters for the score and the batches do not show it.
-
-    A *repair* is an action in drills about a node or network fault in a Raft cluster. It sends a simulated crew, which
-    takes some time and succeeds only if the diagnosis is right.
-    """
-
-    NONE = ""
-    WAS_DOWN = "was_down"  # the restarted process was not running
-    REPAIRED = "repaired"
-    WRONG_REPAIR = "wrong_repair"  # the repair crew did not find the diagnosed fault
-
-
-class ActionRecord(msgspec.Struct, frozen=True):
-    """A performed action.
-
-    Attributes:
-        at_s: When it was performed, in seconds since the drill started.
-        result: The response shown to the trainee. For a pinned line, the text of the line.
-        delayed_until_s: When it took effect, if that was later; otherwise 0.
-        actor: In a team drill, the name of the responder who performed it. An unset field is not saved.
-    """
-
-    at_s: float
-    action: DrillAction = msgspec.field(name="deed")
-    result: str = msgspec.field(default="", name="effect")
-    delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
-    outcome: ActionOutcome = ActionOutcome.NONE
-    actor: str | UnsetType = UNSET
-
-    @property
-    def is_unfinished(self) -> bool:
-        """Whether a delayed operation, such as a repair, ended without an outcome because the drill ended first."""
-        return self.delayed_until_s > 0 and self.outcome == ActionOutcome.NONE
-
-    @property
-    def effective_s(self) -> float:
-        """When the action took effect."""
-        return max(self.at_s, self.delayed_until_s)
-
-    @property
-    def description(self) -> str:
-        """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
-        has_free_text = self.action.verb in _FREE_TEXT_VERBS
-        command = command_name(self.action.verb) + (":" if has_free_text else "")
-        actor = f"[{self.actor}]" if self.actor else ""
-        return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))
 
 
 class Remark(msgspec.Struct, frozen=True):
@@ -283,58 +167,6 @@ def is_repeat(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence
     if previous_s is None:
         return False
     return not any(batch.clean and previous_s < batch.ended_s < alert.at_s for batch in batches)
-
-
-def last_action(actions: Sequence[ActionRecord], verb: Verb) -> ActionRecord | None:
-    """Return the latest action of one kind."""
-    return next((record for record in reversed(actions) if record.action.verb == verb), None)
-
-
-def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
-    """Return the diagnosis that counts: the last one given."""
-    return last_action(actions, Verb.DIAGNOSE)
-
-
-def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
-    """Return the actions that pinned evidence and were not undone, oldest first.
-
-    Each key identifies the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
-    """
-    pins: dict[str, ActionRecord] = {}
-    for record in actions:
-        if record.action.verb == Verb.PIN:
-            pins.setdefault(record.action.argument, record)
-        elif record.action.verb == Verb.UNPIN:
-            pins.pop(record.action.argument, None)
-    return pins
-
-
-def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return when the final streak of clean batches started, or None if it is shorter than `RECOVERY_BATCHES`."""
-    clean = _final_clean_streak(affected_batches)
-    return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
-
-
-def _final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchResult]:
-    return [*takewhile(lambda batch: batch.clean, reversed(affected_batches))][::-1]
-
-
-def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return the time of the setting change that led to recovery, or None if the service has not recovered."""
-    if clean_streak_start_s(affected_batches) is None:
-        return None
-    first = _final_clean_streak(affected_batches)[0]
-    # Use the last change before the first clean batch ended. Without any change, use the start of that batch.
-    return max(
-        (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
-        default=first.began_s,
-    )
-
-
-def is_resolve_accepted(affected_batches: Sequence[BatchResult], at_s: float) -> bool:
-    """Return whether the trainee may resolve the incident at `at_s`: the latest completed batch must be clean."""
-    completed = [batch for batch in affected_batches if batch.ended_s <= at_s]
-    return bool(completed) and completed[-1].clean
 
 
 def unscored_reason(log: DrillLog, affected_batches: Sequence[BatchResult]) -> str:

@@ -14,8 +14,9 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from scenarios.drill import search
-from scenarios.drill.log import BatchResult
-from scenarios.drill.observations import BatchObservation, LogEntry, ObservedLine, normalize_phrase
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.log_lines import LogEntry, ObservedLine, normalize_phrase
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from scenarios.drill.observations import Level
+from scenarios.drill.log_lines import Level
 from scenarios.spec.view import field
 from scenarios.verdict.metrics import SourceRecord
 

@@ -22,7 +22,8 @@ from typing import Any
 
 from scenarios.drill.actions import visible_processes
 from scenarios.drill.log_levels import classify_record
-from scenarios.drill.observations import NS, BatchObservation, ObservedLine, ObservedProcess
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import NS, BatchObservation, ObservedProcess
 from scenarios.drill.signals import PIPELINE_COUNTERS, SignalMeter
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER, field, format_value

@@ -6,9 +6,10 @@ from collections import Counter
 
 import msgspec
 
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import Verb, command_name
 from scenarios.drill.impact_units import format_count
-from scenarios.drill.log import ActionRecord, DrillLog
+from scenarios.drill.log import DrillLog
 from scenarios.drill.team import Role
 
 # The singular and plural noun for each command, in the order of a typical response.

@@ -17,40 +17,16 @@ There are two kinds of release:
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from zlib import crc32
 
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from cluster.core.errors import UsageError
-from scenarios.spec.diagnoses import FALSE_ALARM_ID, Diagnosis
-from scenarios.spec.model import IncidentSpec, SettingSpec, resolve_settings
-
-
-class Choice(msgspec.Struct, frozen=True):
-    """A candidate root cause.
-
-    Attributes:
-        id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
-        formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
-        former_ids: Its ids in earlier versions of faultline.
-    """
-
-    id: str
-    text: str
-    formerly: tuple[str, ...] = ()
-    former_ids: tuple[str, ...] = ()
-
-    @classmethod
-    def from_diagnosis(cls, diagnosis: Diagnosis, prefix: str = "") -> Choice:
-        return cls(prefix + diagnosis.id, diagnosis.text, diagnosis.formerly)
-
-
-FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
-# Existing drill scripts select this choice by the wording in `formerly`, so that wording must never change.
-FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
-_STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
+from scenarios.drill.choices import Choice, pick_incident_choices
+from scenarios.drill.releases import Release, list_trigger_settings, plan_decoys
+from scenarios.drill.releases import are_compatible as are_compatible  # MOVED
+from scenarios.spec.model import IncidentSpec, SettingSpec
 
 
 class Level(msgspec.Struct, frozen=True):
@@ -82,13 +58,6 @@ class Batch(msgspec.Struct, frozen=True):
     number: int  # from 1
     seed: int
     affected: bool = msgspec.field(name="struck")
-
-
-class Release(msgspec.Struct, frozen=True):
-    """A setting change (`SETTING=VALUE`) that applies from batch number `batch` onwards."""
-
-    batch: int
-    setting: str
 
 
 class Plan(msgspec.Struct, frozen=True):
@@ -138,11 +107,6 @@ class Plan(msgspec.Struct, frozen=True):
         return f"rel-{rng.randrange(10_000, 100_000)}"
 
 
-def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
-    """Return whether the baseline batches use the fixed variant, so that trigger releases start the incident."""
-    return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
-
-
 def plan_incident_drill(
     spec: IncidentSpec,
     others: Iterable[IncidentSpec],
@@ -166,84 +130,18 @@ def plan_incident_drill(
     difficulty = LEVELS[level]
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
-    correct = Choice.from_diagnosis(spec.drill.root_cause)
-    own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
-    similar = sorted(
-        (other for other in others if other.slug != spec.slug), key=lambda other: _similarity_sort_key(spec, other)
-    )
-    borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
-    sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
-    # Earlier versions offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
-    former_own = [choice for choice in own if choice.formerly] or own
-    choices, former_choices = shuffle_choices(
-        [correct, *sampled, FALSE_ALARM, *borrowed][: difficulty.choice_count],
-        [correct, *[*former_own, *borrowed][: difficulty.choice_count - 2], FALSE_ALARM],
-        rng,
-    )
+    choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
+    root_cause = spec.drill.root_cause
     plan = Plan(
         spec.slug,
         seed,
         level,
         batch_list,
         tuple(choice.text for choice in choices),
-        correct.text,
-        tuple(_plan_decoy_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
+        root_cause.text,
+        tuple(plan_decoys(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
         choices,
-        correct.id,
+        root_cause.id,
         former_choices,
     )
-    return replace(plan, trigger_releases=tuple(map(plan.release_id, _trigger_settings(spec, helpful))))
-
-
-def shuffle_choices(
-    choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random
-) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
-    """Shuffle the current choices and those of earlier faultline versions with the same permutation.
-
-    Both must start with the true root cause. It then keeps its menu letter, which older drill scripts rely on.
-    """
-    order = list(range(len(choices)))
-    rng.shuffle(order)
-    return tuple(choices[index] for index in order), tuple(
-        former_choices[index] for index in order if index < len(former_choices)
-    )
-
-
-def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
-    """Return the names of the settings that trigger releases change; empty if a fault causes the incident."""
-    if not baseline_uses_fixed_variant(spec):
-        return []
-    released = [setting for setting in spec.settings if setting.fixed != setting.broken]
-    # Narrow these down to the settings whose rollback was measured to help, if there are any.
-    causal = [setting for setting in released if f"{setting.name}={setting.fixed}" in helpful]
-    return [setting.name for setting in causal or released]
-
-
-def _plan_decoy_releases(
-    spec: IncidentSpec, harmless: Sequence[str], baseline_batch_count: int, count: int, rng: random.Random
-) -> Iterator[Release]:
-    """Yield up to `count` decoys from `harmless`, each for a different setting and no later than the incident."""
-    # If a release causes the incident, all decoys start in the same batch as that release.
-    first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
-    chosen: dict[str, str] = {}
-    for setting in rng.sample(sorted(harmless), len(harmless)):
-        name = setting.partition("=")[0]
-        if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), setting)):
-            chosen[name] = setting
-            yield Release(rng.randint(first, baseline_batch_count + 1), setting)
-
-
-def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:
-    """Return whether the spec allows these changes to its broken settings at the same time."""
-    try:
-        resolve_settings(spec, "broken", settings)
-    except UsageError:
-        return False
-    return True
-
-
-def _similarity_sort_key(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
-    """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
-    info = spec.scenario
-    other_info = other.scenario
-    return info.mechanism != other_info.mechanism, info.family != other_info.family, abs(info.n - other_info.n)
+    return replace(plan, trigger_releases=tuple(map(plan.release_id, list_trigger_settings(spec, helpful))))

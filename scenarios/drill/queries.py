@@ -15,7 +15,8 @@ from collections.abc import Mapping, Sequence
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import Verb, resolve_alias
-from scenarios.drill.observations import AlertState, BatchObservation, Change, LogEntry
+from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.overview import describe_component
 from scenarios.drill.plan import Plan
 from scenarios.drill.score import HINT_COST

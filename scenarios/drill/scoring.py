@@ -11,67 +11,15 @@ Invariants:
 
 from __future__ import annotations
 
-from scenarios.drill.log import (
-    INVALID_SHARE_MAX,
-    RECOVERY_BATCHES,
-    SERVED_MIN,
-    ActionRecord,
-    BatchResult,
-    DrillLog,
-    Remark,
-    clean_streak_start_s,
-    describe_batch,
-    format_violations,
-    last_diagnosis,
-)
+from scenarios.drill.batch_result import SERVED_MIN as SERVED_MIN  # MOVED
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.log import DrillLog
+from scenarios.drill.log import Remark as Remark  # MOVED
 from scenarios.drill.rules import impact, v1, v2
-from scenarios.drill.rules.v1 import RECOVERY_TARGET_FACTOR, RELATIVE_IMPACT_MAX
 from scenarios.drill.score import (
-    ACK_PART,
-    COMMUNICATION_PART,
-    DIAGNOSIS_PART,
-    EVIDENCE_PART,
-    HINT_COST,
-    IMPACT_PART,
-    MAX_POINTS,
-    PART_NAMES,
-    RECOVERY_PART,
-    CustomerImpact,
-    ResponseTimes,
     Score,
 )
 from scenarios.spec.drill import DrillSpec
-
-__all__ = [
-    "ACK_PART",
-    "COMMUNICATION_PART",
-    "CURRENT_RULES",
-    "DIAGNOSIS_PART",
-    "EVIDENCE_PART",
-    "HINT_COST",
-    "IMPACT_PART",
-    "INVALID_SHARE_MAX",
-    "MAX_POINTS",
-    "PART_NAMES",
-    "RECOVERY_BATCHES",
-    "RECOVERY_PART",
-    "RECOVERY_TARGET_FACTOR",
-    "RELATIVE_IMPACT_MAX",
-    "SERVED_MIN",
-    "ActionRecord",
-    "BatchResult",
-    "CustomerImpact",
-    "DrillLog",
-    "Remark",
-    "ResponseTimes",
-    "Score",
-    "clean_streak_start_s",
-    "describe_batch",
-    "format_violations",
-    "last_diagnosis",
-    "preventable_batches",
-    "score_drill",
-]
 
 CURRENT_RULES = 2  # the version of the scoring rules for new drills
 

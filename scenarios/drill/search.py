@@ -10,7 +10,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.drill.observations import BatchObservation, LogEntry
+from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.observations import BatchObservation
 
 MATCHES_MAX = 2_000
 

@@ -23,13 +23,15 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from scenarios.drill.action_records import ActionRecord, current_pins, last_action
 from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, command_name, is_basic_script
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import COMPARISON_NOTICE, Console
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
-from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Remark, Rubric, current_pins, last_action
+from scenarios.drill.log import DrillLog, Remark, Rubric
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import CURRENT_RULES

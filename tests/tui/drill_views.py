@@ -12,11 +12,13 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction, Verb, parse_action
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import score_and_save
-from scenarios.drill.log import ActionRecord, BatchResult, DrillLog
+from scenarios.drill.log import DrillLog
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.observer import RunObserver
 from scenarios.drill.overview import describe_service

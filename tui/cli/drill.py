@@ -43,8 +43,8 @@ from tui.cli.user_paths import drills_home, effects_home
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction
     from scenarios.drill.history import ClaimedCheckpoint
+    from scenarios.drill.log import DrillLog
     from scenarios.drill.plan import Plan
-    from scenarios.drill.scoring import DrillLog
     from scenarios.drill.session import DrillSession
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions, DrillRun

@@ -17,25 +17,25 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from cluster.text.plaintext import mask_controls
-from scenarios.drill.debrief import (
-    assess_change,
-    describe_comparability,
+from scenarios.drill.action_records import current_pins, last_diagnosis
+from scenarios.drill.debrief.change_notes import assess_change, rate_setting
+from scenarios.drill.debrief.diagnosis import (
     describe_evidence,
-    describe_impact,
     describe_key_signal,
-    explain_parts,
-    explain_penalties,
     explain_wrong_diagnosis,
     format_details,
-    group_changes,
-    measure_effects,
-    rate_setting,
+)
+from scenarios.drill.debrief.observed_effects import group_changes, measure_effects
+from scenarios.drill.debrief.score_breakdown import (
+    describe_comparability,
+    describe_impact,
+    explain_parts,
+    explain_penalties,
 )
 from scenarios.drill.effects import load_effects
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import current_pins, last_diagnosis
 from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.results import find_spec, spec_for_reports
 from scenarios.spec.model import IncidentSpec

@@ -30,16 +30,19 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
+from scenarios.drill.action_records import ActionOutcome, last_action, last_diagnosis
 from scenarios.drill.actions import DrillAction, Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import ResultCallback
 from scenarios.drill.ground_truth import GroundTruth, matches_detail
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
-from scenarios.drill.lab.faults import IDLE_VALUE, NODES, SLOW_LEADER, pick_fault
+from scenarios.drill.lab.causes import SLOW_LEADER
+from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.operations import IDLE_VALUE
 from scenarios.drill.lab.truth import find_lab_truth
-from scenarios.drill.log import ActionOutcome, BatchResult, last_action, last_diagnosis
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.records.outcome import AlertFired
@@ -219,7 +222,7 @@ class LabDriver:
     async def _make_target_leader(self) -> None:
         """If the planned fault is a slow leader, make its target node the leader. Retry if the transfer fails."""
         node = self._fault.nodes[0]
-        for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX if self._fault.kind == SLOW_LEADER else 0):
+        for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX if self._fault.cause == SLOW_LEADER else 0):
             if any(term.node == node for term in self._view.leader_terms if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
@@ -227,7 +230,7 @@ class LabDriver:
 
     async def _inject_planned_fault(self) -> None:
         self._fault_injected = True
-        for _ in range(self._fault.injection_count):
+        for _ in range(self._fault.template.injection_count):
             await self._session.submit(self._fault.command)
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 

@@ -19,16 +19,8 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView, LogLine
 from scenarios.drill.lab.alerts import entries_behind, recent_node_states
-from scenarios.drill.observations import (
-    ERRORS,
-    LATENCY,
-    TRAFFIC,
-    BatchObservation,
-    Level,
-    ObservedLine,
-    ObservedProcess,
-    Signal,
-)
+from scenarios.drill.log_lines import Level, ObservedLine
+from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, ObservedProcess, Signal
 
 CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear
 NODE_SERVICE = "kv"  # the service name in the nodes' log lines

@@ -16,19 +16,12 @@ from cluster.core.types import MS
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, InjectedFault
 from scenarios.drill.lab import observer
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
-from scenarios.drill.lab.faults import (
-    CRASHED_PROCESS,
-    HUNG_PROCESS,
-    NODES,
-    PARTITION,
-    SLOW_LEADER,
-    STALLED_DISK,
-    LabFault,
-    build_spec,
-    pick_fault,
-)
+from scenarios.drill.lab.causes import CRASHED_PROCESS, HUNG_PROCESS, PARTITION, SLOW_LEADER, STALLED_DISK
+from scenarios.drill.lab.faults import NODES, LabFault, pick_fault
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.log import Rubric
-from scenarios.drill.observations import BatchObservation, ObservedLine
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.rubric import build_rubric
 
 # A log line that reports a metric is evidence if the value reaches its threshold, which a healthy cluster never does.
@@ -69,17 +62,17 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
     is_faulty = line.process in fault.nodes
     value = line.value or 0
     match line.kind:
-        case "DOWN" if is_faulty and fault.kind == CRASHED_PROCESS:
+        case "DOWN" if is_faulty and fault.cause == CRASHED_PROCESS:
             return "the process exited"
-        case "SUSPECT" if fault.kind != STALLED_DISK and _is_suspicion_across_fault(fault, line):
+        case "SUSPECT" if fault.cause != STALLED_DISK and _is_suspicion_across_fault(fault, line):
             return "a peer stopped receiving heartbeats"
-        case "STALL" if is_faulty and fault.kind == STALLED_DISK:
+        case "STALL" if is_faulty and fault.cause == STALLED_DISK:
             return "a write did not complete"
         case observer.DISK_LATENCY if (
-            is_faulty and fault.kind == STALLED_DISK and value >= ABNORMAL_DISK_LATENCY_MIN_MS
+            is_faulty and fault.cause == STALLED_DISK and value >= ABNORMAL_DISK_LATENCY_MIN_MS
         ):
             return "the oldest pending write keeps getting older"
-        case observer.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= ABNORMAL_RTT_MIN_MS:
+        case observer.PEER_RTT if is_faulty and fault.cause == SLOW_LEADER and value >= ABNORMAL_RTT_MIN_MS:
             return "the leader's round trips are slow"
         case observer.REPLICATION_LAG if is_faulty and value >= ABNORMAL_LAG_MIN:
             return "the node is behind the leader"
@@ -97,12 +90,12 @@ def _is_suspicion_across_fault(fault: LabFault, line: ObservedLine) -> bool:
 
 
 def _has_no_quorum(fault: LabFault, line: ObservedLine) -> bool:
-    return fault.loses_quorum or (fault.kind == PARTITION and line.process in fault.nodes)
+    return fault.loses_quorum or (fault.cause == PARTITION and line.process in fault.nodes)
 
 
 def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
     """Return whether a node's Raft status shows a log that has stopped growing."""
-    return _has_no_quorum(fault, line) or (fault.kind == STALLED_DISK and line.process in fault.nodes)
+    return _has_no_quorum(fault, line) or (fault.cause == STALLED_DISK and line.process in fault.nodes)
 
 
 def build_lab_rubric(seed: int, level: int) -> Rubric:
@@ -114,9 +107,9 @@ def build_lab_rubric(seed: int, level: int) -> Rubric:
     fixes: list[tuple[str, ...]] = [("repair=yes",)]
     if not fault.loses_quorum:  # a membership change needs a quorum
         fixes.append(tuple(f"replace={node}" for node in fault.nodes))
-    if fault.kind in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):
+    if fault.cause in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):
         fixes.append(tuple(f"restart={node}" for node in fault.nodes))
-    if fault.kind == SLOW_LEADER:
+    if fault.cause == SLOW_LEADER:
         fixes += [(f"transfer={node}",) for node in NODES if node not in fault.nodes]
     helpful = tuple(change for fix in fixes for change in fix)
     return replace(build_rubric(build_spec(seed), level), fixes=tuple(fixes), helpful=helpful)

@@ -23,8 +23,10 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import list_releases, rate_setting, was_clean_with
-from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence
+from scenarios.drill.debrief.change_notes import rate_setting, was_clean_with
+from scenarios.drill.debrief.releases import list_releases
+from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.postmortem.phrases import as_sentence
 from scenarios.drill.rating import Rating
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.score import Assessment

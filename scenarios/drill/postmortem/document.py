@@ -10,27 +10,21 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
 from cluster.text.escaping import escape_markdown, markdown_code
+from scenarios.drill.action_records import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import (
-    assess_change,
-    describe_comparability,
-    explain_parts,
-    explain_penalties,
-    explain_wrong_diagnosis,
-    format_details,
-    group_changes,
-    last_note,
-    list_pages,
-    list_releases,
-    name_releases,
-)
+from scenarios.drill.debrief.change_notes import assess_change
+from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis, format_details, last_note
+from scenarios.drill.debrief.observed_effects import group_changes
+from scenarios.drill.debrief.releases import list_releases, name_releases
+from scenarios.drill.debrief.score_breakdown import describe_comparability, explain_parts, explain_penalties
+from scenarios.drill.debrief.timeline import list_pages
 from scenarios.drill.ground_truth import distinct_examples
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import format_count, format_duration
-from scenarios.drill.log import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
-from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence, capitalize, format_batches
+from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.postmortem.phrases import as_sentence, capitalize, format_batches
 from scenarios.drill.postmortem.timeline import describe_alert, describe_change, list_events
 from scenarios.drill.rules.assessment import is_change
 from scenarios.spec.model import IncidentSpec

@@ -14,26 +14,18 @@ incident is a fault in a Raft cluster. There, the responder can send a simulated
 from __future__ import annotations
 
 from collections.abc import Iterable
-from itertools import groupby
 
+from scenarios.drill.action_records import ActionOutcome, ActionRecord, last_action, last_diagnosis
 from scenarios.drill.actions import Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY
 from scenarios.drill.effects import is_measured_fix
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter, impacted_batches
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import (
-    RECOVERY_BATCHES,
-    ActionOutcome,
-    ActionRecord,
-    BatchResult,
-    clean_streak_start_s,
-    is_resolve_accepted,
-    last_action,
-    last_diagnosis,
-    recovered_at,
-)
+from scenarios.drill.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
 from scenarios.drill.rules.assessment import mitigated_at
+from scenarios.drill.rules.v1 import recovered_at
 from scenarios.spec.model import IncidentSpec
 
 REPAIR = "repair=yes"  # the argument of `mitigate` that sends the repair crew
@@ -160,24 +152,3 @@ class IncidentFacts:
             for index, record in enumerate(self.log.actions)
             if record.action.verb == Verb.MITIGATE and record.action.argument == REPAIR
         )
-
-
-def format_batches(batches: Iterable[BatchResult]) -> str:
-    """Name batches by their numbers, with ranges: `batch 3`, `batches 3–5, 7`."""
-    numbers = sorted({batch.number for batch in batches})
-    ranges = []
-    for _, run in groupby(enumerate(numbers), key=lambda item: item[1] - item[0]):
-        first, *rest = (number for _, number in run)
-        ranges.append(f"{first}–{rest[-1]}" if rest else str(first))
-    return f"{'batch' if len(numbers) == 1 else 'batches'} {', '.join(ranges)}"
-
-
-def capitalize(text: str) -> str:
-    """Capitalize the first letter, unless the first word is an identifier such as `w1`."""
-    return text[:1].upper() + text[1:] if text.partition(" ")[0].rstrip(":,").isalpha() else text
-
-
-def as_sentence(text: str) -> str:
-    """Collapse the spaces in a phrase, capitalize it and end it with a full stop."""
-    phrase = capitalize(" ".join(text.split()))
-    return phrase if phrase.endswith((".", "?", "!")) else f"{phrase}."

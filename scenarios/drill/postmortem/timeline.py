@@ -13,11 +13,15 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from scenarios.drill.action_records import ActionRecord, last_action
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import describe_release, list_pages, list_releases
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.debrief.releases import describe_release, list_releases
+from scenarios.drill.debrief.timeline import list_pages
 from scenarios.drill.impact_units import format_count, format_duration
-from scenarios.drill.log import RECOVERY_BATCHES, ActionRecord, BatchResult, last_action
-from scenarios.drill.postmortem.facts import IncidentFacts, capitalize, format_batches
+from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.postmortem.phrases import capitalize, format_batches
+from scenarios.drill.recovery import RECOVERY_BATCHES
 
 _TimedText = tuple[float, str]  # seconds since the drill started, and what happened
 

@@ -19,8 +19,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from scenarios.drill.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.actions import Verb
-from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, clean_streak_start_s
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.log import DrillLog
+from scenarios.drill.recovery import clean_streak_start_s
 from scenarios.drill.rules.impact import relative_impact
 from scenarios.drill.score import AssessedChange, Assessment
 

@@ -7,11 +7,12 @@ relevant lines and one irrelevant line earn 75% of the evidence points.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from scenarios.drill.action_records import current_pins
 from scenarios.drill.actions import LineId
-from scenarios.drill.log import DrillLog, current_pins
-from scenarios.drill.score import AssessedPin
+from scenarios.drill.log import DrillLog
+from scenarios.drill.score import EVIDENCE_PART, AssessedPin, Deduction, Reason
 
 RELEVANT_LINES_REQUIRED = 2  # for full points
 # At most this many pins count as relevant. Each further pin lowers the precision, as if it were irrelevant.
@@ -63,3 +64,18 @@ def _is_relevant(log: DrillLog, pin: str) -> bool:
     # If the drill recorded no individual lines as evidence, every line of a relevant file is relevant.
     file = pin if line is None else line.file
     return any(file.startswith(batch.evidence_files) or file in batch.truth.evidence for batch in batches)
+
+
+def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+    lost = points * (1 - evidence_share(log, pins))
+    if not pins:
+        yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
+        return
+    text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
+    target = (
+        f"at most {RELEVANT_LINES_COUNTED_MAX} files"
+        if log.is_basic_script
+        else f"{RELEVANT_LINES_REQUIRED} to {RELEVANT_LINES_COUNTED_MAX} log lines"
+    )
+    text += f" (target: {target}, all relevant)"
+    yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)

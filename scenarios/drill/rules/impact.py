@@ -10,9 +10,14 @@ impact costs points. More points are lost if the service has not recovered when 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import pairwise
+from statistics import fmean
 
-from scenarios.drill.log import BatchResult, DrillLog, clean_streak_start_s
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.log import DrillLog
+from scenarios.drill.recovery import clean_streak_start_s
+from scenarios.drill.score import IMPACT_PART, CustomerImpact, Deduction, Reason
 from scenarios.drill.targets import target_times
 
 # Bounds on the relative impact of a batch that had violations or served too few requests. The lower bound keeps a
@@ -63,3 +68,20 @@ def ongoing_impact_loss(log: DrillLog) -> float:
     if clean_streak_start_s(affected) is not None:
         return 0.0
     return max(RELATIVE_IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0
+
+
+def measure_customer_impact(log: DrillLog) -> CustomerImpact:
+    batches = preventable_batches(log)
+    if not batches and clean_streak_start_s(log.valid_affected) is None:
+        batches = log.valid_affected[-1:]  # its impact is assumed to continue
+    shares = [relative_impact(log, batch) for batch in batches]
+    violations = sum(batch.violations for batch in log.valid_affected)
+    return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
+
+
+def impact_deductions(log: DrillLog, points: float) -> Iterator[Deduction]:
+    late = round(points * min(1.0, late_impact_loss(log)), 1)
+    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
+    yield Deduction(Reason.CONTINUED_IMPACT, late, text, IMPACT_PART)
+    ongoing = min(points - late, points * ongoing_impact_loss(log))
+    yield Deduction(Reason.ONGOING_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)

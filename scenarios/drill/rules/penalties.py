@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.log import DrillLog, is_resolve_accepted
+from scenarios.drill.log import DrillLog
+from scenarios.drill.recovery import is_resolve_accepted
 from scenarios.drill.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
 
 # The points subtracted per occurrence.

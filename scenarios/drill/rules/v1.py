@@ -15,16 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from scenarios.drill.action_records import current_pins, last_diagnosis
 from scenarios.drill.actions import LineId, Verb
-from scenarios.drill.log import (
-    BatchResult,
-    DrillLog,
-    clean_streak_start_s,
-    current_pins,
-    last_diagnosis,
-    recovered_at,
-    unscored_reason,
-)
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.log import DrillLog, unscored_reason
+from scenarios.drill.recovery import clean_streak_start_s, final_clean_streak
 from scenarios.drill.score import (
     ACK_PART,
     DIAGNOSIS_PART,
@@ -127,3 +122,15 @@ def _customer_impact(
     ]
     count = sum(batch.violations for batch in affected_batches)
     return CustomerImpact(count, log.unmitigated_violations, round(sum(shares) / len(shares), 3) if shares else 0.0)
+
+
+def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
+    """Return the time of the setting change that led to recovery, or None if the service has not recovered."""
+    if clean_streak_start_s(affected_batches) is None:
+        return None
+    first = final_clean_streak(affected_batches)[0]
+    # Use the last change before the first clean batch ended. Without any change, use the start of that batch.
+    return max(
+        (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
+        default=first.began_s,
+    )

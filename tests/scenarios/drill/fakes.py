@@ -9,12 +9,12 @@ from pathlib import Path
 
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.alerting import AlertMonitor
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.console import Console
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.rubric import build_rubric
-from scenarios.drill.scoring import BatchResult
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
 

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction, Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import load_shipped
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import ActionRecord, BatchResult, DrillLog
-from scenarios.drill.plan import baseline_uses_fixed_variant
+from scenarios.drill.log import DrillLog
+from scenarios.drill.releases import baseline_uses_fixed_variant
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.scoring import CURRENT_RULES, score_drill
 from scenarios.records.outcome import AlertFired

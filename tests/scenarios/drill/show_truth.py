@@ -14,7 +14,7 @@ from pathlib import Path
 
 from scenarios.catalog import load_incident
 from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.observations import ObservedLine
+from scenarios.drill.log_lines import ObservedLine
 from scenarios.drill.observer import observe_run
 from scenarios.drill.truth_resolver import TruthResolver
 from scenarios.records import Records

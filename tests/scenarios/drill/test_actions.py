@@ -7,7 +7,7 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction, parse_action, parse_drill_script
-from scenarios.drill.plan import Choice
+from scenarios.drill.choices import Choice
 
 CARD = load_incident("stale-lock-holder").spec
 ANSWERS = (

@@ -12,9 +12,9 @@ import pytest
 
 from scenarios.catalog import load_incident
 from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills, serve_drill
-from scenarios.drill.debrief import build_timeline
+from scenarios.drill.debrief.timeline import build_timeline
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.scoring import DrillLog
+from scenarios.drill.log import DrillLog
 from scenarios.watch.messages import CommandResponse
 from tests.scenarios.drill.fakes import FakeSession
 

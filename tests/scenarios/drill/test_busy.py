@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.drill import session
 from scenarios.drill.actions import DrillAction, Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import create_session, plan_drill
 from scenarios.drill.plan import Batch
-from scenarios.drill.scoring import BatchResult
 from tests.scenarios.drill.fakes import LoadSampledSession
 
 CARD = load_incident("stale-lock-holder").spec

@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
 from scenarios.drill import history
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.checkpoints import checkpointing, claim_checkpoint
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable, load_all
 from scenarios.drill.log import Rubric
 from scenarios.drill.results import read_results
-from scenarios.drill.scoring import ActionRecord, BatchResult
 from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession

@@ -6,14 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.debrief import (
-    ObservedEffect,
-    build_timeline,
-    describe_impact,
-    explain_wrong_diagnosis,
-    measure_effects,
-)
-from scenarios.drill.plan import Release
+from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
+from scenarios.drill.debrief.observed_effects import ObservedEffect, measure_effects
+from scenarios.drill.debrief.score_breakdown import describe_impact
+from scenarios.drill.debrief.timeline import build_timeline
+from scenarios.drill.releases import Release
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 

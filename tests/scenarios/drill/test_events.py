@@ -10,9 +10,9 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.actions import DrillAction, Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import BatchObservation
 
 SPEC = load_drill_spec("hll-bad-merge", 7)

@@ -13,10 +13,11 @@ from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import history
 from scenarios.drill.actions import is_basic_script, parse_action, parse_drill_script
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.log import BatchResult
-from scenarios.drill.observations import BatchObservation, ObservedLine
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.scoring import score_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession

@@ -7,7 +7,8 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction
-from scenarios.drill.plan import LEVELS, Plan, Release, plan_incident_drill
+from scenarios.drill.plan import LEVELS, Plan, plan_incident_drill
+from scenarios.drill.releases import Release
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession
 

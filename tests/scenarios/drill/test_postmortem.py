@@ -10,18 +10,19 @@ import re
 import pytest
 from msgspec.structs import replace
 
+from scenarios.drill.action_records import ActionOutcome
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import rate_setting
+from scenarios.drill.debrief.change_notes import rate_setting
 from scenarios.drill.effects import load_shipped
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import ActionOutcome, Pause, Remark
-from scenarios.drill.plan import Release
+from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem
 from scenarios.drill.postmortem.action_items import FollowUp, list_follow_ups
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
+from scenarios.drill.releases import Release
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.selection import SEEDED_SLUGS
 from scenarios.spec.drill import ActionItem, DrillSpec

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.completion import USAGES
-from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import BatchObservation, Change
 from scenarios.drill.observer import observe_run
 from scenarios.drill.plan import plan_incident_drill

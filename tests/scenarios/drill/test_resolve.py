@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.console import COMPARISON_NOTICE
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.scoring import BatchResult
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_scoring import log

@@ -13,12 +13,15 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill import history, plan
+from scenarios.drill import choices, history, plan
 from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
-from scenarios.drill.debrief import explain_wrong_diagnosis
+from scenarios.drill.choices import Choice
+from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.lab import faults
-from scenarios.drill.plan import Choice
+from scenarios.drill.lab import former_choices
+from scenarios.drill.lab.faults import LAB, TEMPLATES
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.rewording import card_from, reword, reworded_card, scramble, spec_of
 
@@ -30,20 +33,20 @@ DRILL_PROSE = {"answers", "right", "text", "diagnosis", "effect", "says", "alert
 
 def reworded_drill(slug, seed, level, monkeypatch):
     """Return the spec and the plan of a drill after every answer of every incident was reworded."""
-    false_alarm = replace(plan.FALSE_ALARM, text="Reworded")
-    monkeypatch.setattr(plan, "FALSE_ALARM", false_alarm)
-    monkeypatch.setattr(faults, "FALSE_ALARM", false_alarm)
-    if slug != faults.LAB:
+    false_alarm = replace(choices.FALSE_ALARM, text="Reworded")
+    monkeypatch.setattr(choices, "FALSE_ALARM", false_alarm)
+    monkeypatch.setattr(former_choices, "FALSE_ALARM", false_alarm)
+    if slug != LAB:
         return reworded_card(slug), plan.plan_incident_drill(
             reworded_card(slug), [reworded_card(card.slug) for card in load_specs()], seed, level
         )
-    for name, kind in list(faults.KINDS.items()):
+    for name, kind in list(TEMPLATES.items()):
         monkeypatch.setitem(
-            faults.KINDS,
+            TEMPLATES,
             name,
             replace(kind, singular_text=scramble(kind.singular_text), plural_text=scramble(kind.plural_text)),
         )
-    return faults.build_spec(seed), faults.plan_lab_drill(seed, level)
+    return build_spec(seed), plan_lab_drill(seed, level)
 
 
 def read_reworded(document, folder, change):

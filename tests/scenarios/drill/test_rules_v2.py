@@ -6,11 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
+from scenarios.drill.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.actions import parse_drill_script
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import load_shipped
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, Pause
+from scenarios.drill.log import DrillLog, Pause
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.rules import v1
 from scenarios.drill.rules.v2 import score_drill

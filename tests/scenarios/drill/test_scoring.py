@@ -6,9 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction, visible_processes
+from scenarios.drill.batch_result import BatchResult, describe_batch
+from scenarios.drill.log import DrillLog
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import HINT_COST, ActionRecord, BatchResult, DrillLog, Score, describe_batch, score_drill
+from scenarios.drill.score import HINT_COST, Score
+from scenarios.drill.scoring import score_drill
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.drill import search
 from scenarios.drill.alerting import AlertMonitor, list_alerts
-from scenarios.drill.log import BatchResult
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.log_archive import LogArchive
 from scenarios.drill.observations import ERRORS, LATENCY, NS, TRAFFIC, AlertState, BatchObservation, Signal
 from scenarios.drill.observer import RunObserver

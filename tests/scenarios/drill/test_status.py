@@ -7,9 +7,10 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import parse_action, parse_drill_script
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.log import REPEAT_LABEL, BatchResult
+from scenarios.drill.log import REPEAT_LABEL
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.text_prompt import TextPrompt

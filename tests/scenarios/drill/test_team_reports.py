@@ -13,7 +13,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
 from scenarios.drill.comparison import TEAM_EXCLUSION_REASON, compare, exclusion_reason
-from scenarios.drill.debrief import build_timeline
+from scenarios.drill.debrief.timeline import build_timeline
 from scenarios.drill.history import SavedDrill, due_times_by_slug, read, score_and_save, write
 from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem, render_timeline

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.history import CHECKPOINT_NAME, DAY_S, FORMAT, Checkpoint, ResumeState, SavedDrill, save, write
-from scenarios.drill.scoring import Remark, score_drill
+from scenarios.drill.log import Remark
+from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_history import drill
 from tests.scenarios.drill.test_scoring import log
 from tui.cli import run

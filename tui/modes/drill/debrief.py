@@ -7,25 +7,18 @@ each batch (one run of the service's workload).
 from __future__ import annotations
 
 from scenarios.catalog import command_argument
+from scenarios.drill.action_records import last_action
 from scenarios.drill.actions import Verb
 from scenarios.drill.batch_states import batch_state
-from scenarios.drill.debrief import (
-    build_timeline,
-    describe_comparability,
-    describe_evidence,
-    explain_parts,
-    explain_penalties,
-    explain_wrong_diagnosis,
-    format_details,
-    group_changes,
-    last_note,
-    list_injected_faults,
-)
+from scenarios.drill.debrief.diagnosis import describe_evidence, explain_wrong_diagnosis, format_details, last_note
+from scenarios.drill.debrief.observed_effects import group_changes
+from scenarios.drill.debrief.score_breakdown import describe_comparability, explain_parts, explain_penalties
+from scenarios.drill.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import DrillLog, last_action
+from scenarios.drill.log import DrillLog
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating

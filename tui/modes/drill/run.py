@@ -21,9 +21,11 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
+from scenarios.drill.action_records import last_diagnosis
 from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.alerting import list_alerts
 from scenarios.drill.attach import serve_drill
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.batch_states import batch_state
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
@@ -32,11 +34,13 @@ from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import DrillLog
 from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.postmortem import render_postmortem
-from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, clean_streak_start_s, last_diagnosis
+from scenarios.drill.recovery import clean_streak_start_s
+from scenarios.drill.score import HINT_COST
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times

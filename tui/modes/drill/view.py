@@ -16,7 +16,8 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.drill.observations import AlertState, BatchObservation, Change, LogEntry
+from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import AssessedPin
 from scenarios.drill.search import SearchResult

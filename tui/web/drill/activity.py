@@ -12,8 +12,9 @@ from __future__ import annotations
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from scenarios.drill.debrief import format_details
-from scenarios.drill.log import REPEAT_LABEL, DrillLog, describe_batch, is_repeat
+from scenarios.drill.batch_result import describe_batch
+from scenarios.drill.debrief.diagnosis import format_details
+from scenarios.drill.log import REPEAT_LABEL, DrillLog, is_repeat
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView

@@ -14,15 +14,18 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from scenarios.drill.action_records import ActionOutcome, ActionRecord, current_pins, last_diagnosis
 from scenarios.drill.actions import DrillAction, LineId, Verb
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import Measurement, load_shipped
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.lab.driver import REPAIR_DURATION_S
 from scenarios.drill.lab.faults import pick_fault
 from scenarios.drill.lab.truth import build_lab_rubric
-from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, current_pins, last_diagnosis
-from scenarios.drill.plan import LEVELS, Batch, Plan, are_compatible, baseline_uses_fixed_variant
+from scenarios.drill.log import DrillLog
+from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.releases import are_compatible, baseline_uses_fixed_variant
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.scoring import CURRENT_RULES
 from scenarios.records.outcome import AlertFired

@@ -8,9 +8,10 @@ from contextlib import suppress
 
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import DrillAction, parse_action
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import BatchResult, clean_streak_start_s
 from scenarios.drill.plan import Plan
+from scenarios.drill.recovery import clean_streak_start_s
 from scenarios.spec.model import IncidentSpec
 
 

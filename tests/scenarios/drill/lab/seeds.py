@@ -7,4 +7,4 @@ from scenarios.drill.lab.faults import pick_fault
 SEED_COUNT: dict[str, int] = {}
 for _seed in range(100):
     _trouble = pick_fault(_seed)
-    SEED_COUNT.setdefault(f"{_trouble.kind}-{len(_trouble.nodes)}", _seed)
+    SEED_COUNT.setdefault(f"{_trouble.cause.id}-{len(_trouble.nodes)}", _seed)

@@ -9,7 +9,8 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.factory import create_session
-from scenarios.drill.lab.faults import build_spec, plan_lab_drill
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
 
 
 @pytest.mark.parametrize("deed", [DrillAction("set", "transfer=n1"), DrillAction("restart", "n1")])

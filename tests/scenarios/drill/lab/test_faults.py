@@ -6,15 +6,17 @@ import pytest
 
 from cluster.commands.grammar import parse
 from scenarios.drill.actions import parse_action
-from scenarios.drill.debrief import explain_wrong_diagnosis
-from scenarios.drill.lab.faults import KINDS, NODES, all_faults, build_spec, pick_fault, plan_lab_drill
+from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
+from scenarios.drill.lab.faults import NODES, TEMPLATES, all_faults, pick_fault
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.plan import LEVELS
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 
 
 def test_every_fault_kind_is_sampled_often() -> None:
-    found = [pick_fault(seed).kind for seed in range(500)]
-    assert {kind: found.count(kind) > 60 for kind in KINDS} == dict.fromkeys(KINDS, True)
+    found = [pick_fault(seed).cause for seed in range(500)]
+    assert {kind: found.count(kind) > 60 for kind in TEMPLATES} == dict.fromkeys(TEMPLATES, True)
 
 
 def test_fault_descriptions_are_distinct() -> None:
@@ -22,7 +24,9 @@ def test_fault_descriptions_are_distinct() -> None:
     assert len({trouble.description for trouble in found}) == len(found)
 
 
-@pytest.mark.parametrize("trouble", list(all_faults()), ids=lambda trouble: f"{trouble.kind}-{'-'.join(trouble.nodes)}")
+@pytest.mark.parametrize(
+    "trouble", list(all_faults()), ids=lambda trouble: f"{trouble.cause.id}-{'-'.join(trouble.nodes)}"
+)
 def test_fault_commands_are_valid_lab_commands(trouble: object) -> None:
     command = getattr(trouble, "command", "")
     assert parse(command).verb in ("pause", "crash", "disk", "cut", "slow")

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.drill.lab.faults import pick_fault, plan_lab_drill
+from scenarios.drill.lab.faults import pick_fault
+from scenarios.drill.lab.plan import plan_lab_drill
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.faultline_runs import faultline
 
@@ -46,14 +47,14 @@ def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, o
 
 
 def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
-    code, found = run_script(tmp_path, SEED_COUNT["hung-3"], "at 12 set repair yes")
+    code, found = run_script(tmp_path, SEED_COUNT["stalled_disk-3"], "at 12 set repair yes")
     assert code == 0, found
     assert found["score"]["total"] >= 85  # type: ignore[index]
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"  # type: ignore[index]
 
 
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
-    seed = SEED_COUNT["hung-1"]
+    seed = SEED_COUNT["stalled_disk-1"]
     plan = plan_lab_drill(seed, 2)
     wrong = next(choice.id for choice in plan.former_choices if choice.id.startswith("hung_"))
     script = tmp_path / "wrong.txt"
@@ -65,7 +66,7 @@ def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
 
 
 def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
-    seed = SEED_COUNT["killed-1"]
+    seed = SEED_COUNT["crashed_process-1"]
     (node,) = pick_fault(seed).nodes
     other = next(name for name in ("n1", "n2") if name != node)
     repair = "mitigate repair yes"
@@ -77,7 +78,7 @@ def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("kind", "lever"),
-    [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
+    [("hung_process-1", "restart"), ("crashed_process-1", "restart"), ("slow_leader-1", "set transfer"), ("stalled_disk-1", "set replace")],
 )
 def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
     node = pick_fault(SEED_COUNT[kind]).nodes[0]

@@ -7,10 +7,12 @@ import re
 import pytest
 
 from scenarios.drill.ground_truth import matches_detail
-from scenarios.drill.lab.causes import CAUSES
-from scenarios.drill.lab.faults import PARTITION, STALLED_DISK, LabFault, plan_lab_drill
+from scenarios.drill.lab.causes import CAUSES, PARTITION, STALLED_DISK
+from scenarios.drill.lab.faults import LabFault
+from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.truth import find_lab_truth
-from scenarios.drill.observations import BatchObservation, ObservedLine
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import BatchObservation
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 
 LINES = (

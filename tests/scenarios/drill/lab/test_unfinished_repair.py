@@ -9,11 +9,12 @@ from pathlib import Path
 from typing import Any, cast
 
 from scenarios.drill.actions import DrillAction, Verb
-from scenarios.drill.debrief import assess_change
+from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.debrief.change_notes import assess_change
 from scenarios.drill.factory import create_session
 from scenarios.drill.history import score_and_save
-from scenarios.drill.lab.faults import build_spec, plan_lab_drill
-from scenarios.drill.log import BatchResult
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.plan import Batch
 from scenarios.drill.postmortem.facts import IncidentFacts
 

@@ -11,7 +11,8 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY
-from scenarios.drill.observations import Change, LogEntry
+from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.observations import Change
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
 from tests.tui.drill_views import (
     ACKNOWLEDGED,

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
-from scenarios.drill.observations import LATENCY, BatchObservation, Change, ObservedLine, ObservedProcess, Signal
+from scenarios.drill.log_lines import ObservedLine
+from scenarios.drill.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import Reason
 from scenarios.drill.scoring import score_drill

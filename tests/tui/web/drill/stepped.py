@@ -12,8 +12,8 @@ from unittest import mock
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch
 from scenarios.drill.team import Member, Role, Team

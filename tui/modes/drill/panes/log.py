@@ -16,7 +16,8 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from itertools import chain
 
-from scenarios.drill.observations import BatchObservation, LogEntry
+from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.search import SearchResult
 from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
 from tui.modes.drill.state import DrillState

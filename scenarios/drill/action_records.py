@@ -1,0 +1,96 @@
+"""TODO."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+
+import msgspec
+from msgspec import UNSET, UnsetType
+
+from scenarios.drill.actions import DrillAction, Verb, command_name
+
+_FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
+
+
+class ActionOutcome(StrEnum):
+    """What an action achieved, where that matters for the score and the batches do not show it.
+
+    A *repair* is an action in drills about a node or network fault in a Raft cluster. It sends a simulated crew, which
+    takes some time and succeeds only if the diagnosis is right.
+    """
+
+    NONE = ""
+    WAS_DOWN = "was_down"  # the restarted process was not running
+    REPAIRED = "repaired"
+    WRONG_REPAIR = "wrong_repair"  # the repair crew did not find the diagnosed fault
+
+
+class ActionRecord(msgspec.Struct, frozen=True):
+    """A performed action.
+
+    Attributes:
+        at_s: When it was performed, in seconds since the drill started.
+        result: The response shown to the trainee. For a pinned line, the text of the line.
+        delayed_until_s: When it took effect, if that was later; otherwise 0.
+        actor: In a team drill, the name of the responder who performed it. An unset field is not saved.
+    """
+
+    at_s: float
+    action: DrillAction = msgspec.field(name="deed")
+    result: str = msgspec.field(default="", name="effect")
+    delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
+    outcome: ActionOutcome = ActionOutcome.NONE
+    actor: str | UnsetType = UNSET
+
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether a delayed operation, such as a repair, ended without an outcome because the drill ended first."""
+        return self.delayed_until_s > 0 and self.outcome == ActionOutcome.NONE
+
+    @property
+    def effective_s(self) -> float:
+        """When the action took effect."""
+        return max(self.at_s, self.delayed_until_s)
+
+    @property
+    def description(self) -> str:
+        """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
+        has_free_text = self.action.verb in _FREE_TEXT_VERBS
+        command = command_name(self.action.verb) + (":" if has_free_text else "")
+        actor = f"[{self.actor}]" if self.actor else ""
+        return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))
+
+
+def last_action(actions: Sequence[ActionRecord], verb: Verb) -> ActionRecord | None:
+    """Return the latest action of one kind."""
+    return next((record for record in reversed(actions) if record.action.verb == verb), None)
+
+
+def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
+    """Return the diagnosis that counts: the last one given."""
+    return last_action(actions, Verb.DIAGNOSE)
+
+
+def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
+    """Return the actions that pinned evidence and were not undone, oldest first.
+
+    Each key identifies the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
+    """
+    pins: dict[str, ActionRecord] = {}
+    for record in actions:
+        if record.action.verb == Verb.PIN:
+            pins.setdefault(record.action.argument, record)
+        elif record.action.verb == Verb.UNPIN:
+            pins.pop(record.action.argument, None)
+    return pins
+
+
+def action_times_s(actions: Sequence[ActionRecord], verb: Verb) -> list[float]:
+    """Return the time of each action of one kind."""
+    return [record.at_s for record in actions if record.action.verb == verb]
+
+
+def last_action_index(actions: Sequence[ActionRecord], verb: Verb) -> int:
+    """Return the position of the latest action of one kind, which must exist."""
+    return max(index for index, record in enumerate(actions) if record.action.verb == verb)

@@ -1,0 +1,83 @@
+"""TODO."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from scenarios.spec.diagnoses import FALSE_ALARM_ID, Diagnosis
+from scenarios.spec.model import IncidentSpec
+
+
+class Choice(msgspec.Struct, frozen=True):
+    """A candidate root cause.
+
+    Attributes:
+        id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
+        formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
+        former_ids: Its ids in earlier versions of faultline.
+    """
+
+    id: str
+    text: str
+    formerly: tuple[str, ...] = ()
+    former_ids: tuple[str, ...] = ()
+
+    @classmethod
+    def from_diagnosis(cls, diagnosis: Diagnosis, prefix: str = "") -> Choice:
+        return cls(prefix + diagnosis.id, diagnosis.text, diagnosis.formerly)
+
+
+FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
+# Existing drill scripts select this choice by the wording in `formerly`, so that wording must never change.
+FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
+
+
+class Menus(NamedTuple):
+    """The choices of one drill in display order: those offered now, and those that earlier versions offered."""
+
+    choices: tuple[Choice, ...]
+    former_choices: tuple[Choice, ...]
+
+
+def pick_incident_choices(
+    spec: IncidentSpec, others: Iterable[IncidentSpec], seed: int, level: int, count: int, rng: random.Random
+) -> Menus:
+    """Pick `count` choices for a drill of `spec`. If it has too few wrong diagnoses, borrow root causes from `others`."""
+    correct = Choice.from_diagnosis(spec.drill.root_cause)
+    own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
+    similar = sorted(
+        (other for other in others if other.slug != spec.slug), key=lambda other: _similarity_sort_key(spec, other)
+    )
+    borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
+    sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
+    # Earlier versions offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
+    former_own = [choice for choice in own if choice.formerly] or own
+    return shuffle_choices(
+        [correct, *sampled, FALSE_ALARM, *borrowed][:count],
+        [correct, *[*former_own, *borrowed][: count - 2], FALSE_ALARM],
+        rng,
+    )
+
+
+def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:
+    """Shuffle the current choices and those of earlier faultline versions with the same permutation.
+
+    Both must start with the true root cause. It then keeps its menu letter, which older drill scripts rely on.
+    """
+    order = list(range(len(choices)))
+    rng.shuffle(order)
+    return Menus(
+        tuple(choices[index] for index in order),
+        tuple(former_choices[index] for index in order if index < len(former_choices)),
+    )
+
+
+def _similarity_sort_key(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
+    """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
+    info = spec.scenario
+    other_info = other.scenario
+    return info.mechanism != other_info.mechanism, info.family != other_info.family, abs(info.n - other_info.n)

@@ -1,0 +1,52 @@
+"""TODO."""
+
+from __future__ import annotations
+
+import random
+from zlib import crc32
+
+from scenarios.drill.choices import Choice, shuffle_choices
+from scenarios.drill.lab import causes
+from scenarios.drill.lab.alerts import join_nodes
+from scenarios.drill.lab.faults import LAB, LabFault, pick_fault
+from scenarios.drill.lab.former_choices import pick_former_choices
+from scenarios.drill.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
+
+
+def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
+    """Plan a lab drill at the difficulty `level`.
+
+    `batches` limits the number of batches, the periods of workload into which a drill is divided. 0 uses the level's
+    default.
+    """
+    fault = pick_fault(seed)
+    difficulty = LEVELS[level]
+    rng = random.Random(f"{seed}/{LAB}/{level}")
+    baseline_batches = rng.randint(2, 3)
+    count = max(batches or difficulty.max_batches, baseline_batches + 1)
+    former = pick_former_choices(fault, difficulty.choice_count, rng)
+    choices, former_choices = shuffle_choices(_build_choices(fault, seed, level), former, rng)
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
+    return Plan(
+        LAB,
+        seed,
+        level,
+        batch_list,
+        tuple(choice.text for choice in choices),
+        fault.description,
+        (),
+        choices,
+        fault.cause.id,
+        former_choices,
+    )
+
+
+def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
+    """Return the root causes to offer, the true one first. At level 1, all of them name the affected nodes."""
+    wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
+    suffix = ""
+    if level < DETAIL_LEVEL_MIN:
+        suffix = f" ({join_nodes(fault.nodes)})"
+        wrong = [cause for cause in wrong if len(fault.nodes) == 1 or cause != causes.SLOW_LEADER]
+    sampled = random.Random(f"{seed}/{LAB}/{level}/choices").sample(wrong, LEVELS[level].choice_count - 1)
+    return [Choice(cause.id, cause.text + suffix) for cause in (fault.cause, *sampled)]

@@ -1,0 +1,92 @@
+"""TODO."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import Literal
+
+import msgspec
+
+Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
+
+
+class ObservedLine(msgspec.Struct, frozen=True, dict=True):
+    """One log line, as displayed.
+
+    The line is rendered from a *record* in a log file, which has an event type and fields. The displayed `text` may
+    rename them, but a search also matches the record's own names, which `kind` and `stored_text` keep.
+
+    Attributes:
+        file: The log file without its suffix, such as "history/w1".
+        is_periodic: Whether the line is routine noise, shown only when the trainee filters the log.
+        number: The 1-based position of the line in its file.
+        service: The component that the process is an instance of; "" if the spec names none.
+        request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
+        kind: The record's event type, such as "lock.lost".
+        value: The measurement, if the line is a sample of a metric.
+        stored_text: `text` with the record's own field names; "" if no field was renamed.
+    """
+
+    at_ns: int
+    file: str
+    text: str
+    is_periodic: bool = False
+    number: int = 0
+    level: Level = "INFO"
+    service: str = ""
+    request_id: str = ""
+    kind: str = ""  # in a drill on a lab cluster: a type such as "SUSPECT" or "status", or a sampled metric's name
+    value: float | None = None
+    stored_text: str = ""
+
+    @property
+    def process(self) -> str:
+        return self.file.partition("/")[2]
+
+    @property
+    def origin(self) -> str:
+        """The service and the process, in syslog's form: `payment-worker[w1]`."""
+        process = self.process
+        return process if self.service in ("", process) else f"{self.service}[{process}]"
+
+    @property
+    def message(self) -> str:
+        """The text, followed by the request ID if there is one."""
+        return f"{self.text} req={self.request_id}" if self.request_id else self.text
+
+    @cached_property
+    def search_text(self) -> str:
+        """The lowercase text that a search covers: the level, origin and message, and the record's own names."""
+        message = self.message
+        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()
+
+    @property
+    def _stored_names(self) -> str:
+        """The record's own names: `kind` and `stored_text`."""
+        # Drill scripts for earlier versions of faultline may search for these names.
+        if not self.stored_text:
+            return self.kind
+        request = f" req={self.request_id}" if self.request_id else ""
+        return f"{self.kind}\n{self.stored_text}{request}"
+
+    def mentions(self, phrase: str) -> bool:
+        """Return whether a phrase occurs in the message, `kind` or `stored_text`, ignoring case."""
+        return phrase.lower() in f"{self.message}\n{self._stored_names}".lower()
+
+
+def normalize_phrase(phrase: str) -> str:
+    """Return a search phrase in lower case, without surrounding quotes, slashes and spaces."""
+    return phrase.strip("/\"'“” ").lower()
+
+
+class LogEntry(msgspec.Struct, frozen=True, gc=False):
+    """An `ObservedLine` with its batch number and its time in seconds since the drill started."""
+
+    batch: int
+    at_s: float
+    line: ObservedLine
+
+    @property
+    def reference(self) -> str:
+        """The ID with which the trainee marks the line as evidence, such as `4:ledger/payd:12`."""
+        return f"{self.batch}:{self.line.file}:{self.line.number}"

@@ -1,0 +1,99 @@
+"""TODO."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from scenarios.drill.action_records import action_times_s
+from scenarios.drill.actions import Verb
+from scenarios.drill.log import DrillLog
+from scenarios.drill.rules.assessment import mitigated_at
+from scenarios.drill.rules.diagnosis import is_root_cause_correct
+from scenarios.drill.rules.impact import response_start_s
+from scenarios.drill.score import (
+    ACK_PART,
+    COMMUNICATION_PART,
+    RECOVERY_PART,
+    Deduction,
+    Reason,
+    ResponseTimes,
+    score_for_time,
+)
+from scenarios.drill.targets import target_times
+
+SEVERITY_POINTS = 2  # of the communication points
+UPDATE_POINTS = 3  # of the communication points
+
+
+def measure_response_times(log: DrillLog) -> ResponseTimes:
+    start_s = response_start_s(log)
+
+    def elapsed(at_s: float | None, from_s: float = start_s) -> float | None:
+        return None if at_s is None else round(log.elapsed_s(from_s, at_s), 1)
+
+    acked_s = min(action_times_s(log.actions, Verb.ACKNOWLEDGE), default=None)
+    diagnosed_s = max(action_times_s(log.actions, Verb.DIAGNOSE)) if is_root_cause_correct(log) else None
+    return ResponseTimes(
+        page_s=round(start_s, 1) if log.alerts else None,
+        acknowledge_s=elapsed(acked_s),
+        diagnose_s=elapsed(diagnosed_s, start_s if acked_s is None else acked_s),
+        recover_s=elapsed(mitigated_at(log)),
+        severity_s=elapsed(min(action_times_s(log.actions, Verb.SEVERITY), default=None)),
+        update_s=elapsed(min(action_times_s(log.actions, Verb.UPDATE), default=None)),
+    )
+
+
+def recovery_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
+    if times.recover_s is None:
+        yield Deduction(Reason.NOT_RECOVERED, points, "the service did not recover", RECOVERY_PART)
+    else:
+        target_s = target_times(log).recovery_s
+        yield _late_deduction(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
+
+
+def ack_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
+    if not log.alerts:  # the console accepts neither an acknowledgement nor communication before the page
+        return
+    if times.acknowledge_s is None:
+        yield Deduction(Reason.NO_ACK, points, "no page was acknowledged", ACK_PART)
+    else:
+        target_s = target_times(log).ack_s
+        yield _late_deduction(Reason.LATE_ACK, ACK_PART, points, "acknowledged after", times.acknowledge_s, target_s)
+
+
+def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    if log.is_basic_script or not log.alerts:
+        return
+    targets = target_times(log)
+    part = COMMUNICATION_PART
+    if times.severity_s is None:
+        yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", part)
+    else:
+        yield _late_deduction(
+            Reason.LATE_SEVERITY, part, SEVERITY_POINTS, "severity set after", times.severity_s, targets.severity_s
+        )
+    if times.update_s is None:
+        yield Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", part)
+    else:
+        gap_s = _longest_update_gap_s(log)
+        yield _late_deduction(
+            Reason.LATE_UPDATE, part, UPDATE_POINTS, "no status update for", gap_s, targets.update_interval_s
+        )
+
+
+def _late_deduction(
+    code: Reason, part: str, max_points: float, event: str, elapsed_s: float, target_s: float
+) -> Deduction:
+    lost = max_points * (1 - score_for_time(elapsed_s, target_s))
+    return Deduction(code, lost, f"{event} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
+
+
+def _longest_update_gap_s(log: DrillLog) -> float:
+    """Return the longest time without a status update between the page and the mitigation."""
+    updates = action_times_s(log.actions, Verb.UPDATE)
+    recovered_s = mitigated_at(log)
+    # If the first update came after the mitigation, the gap lasts until that update.
+    end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)
+    moments = [response_start_s(log), *(at_s for at_s in updates if at_s < end_s), end_s]
+    return max(log.elapsed_s(before, after) for before, after in pairwise(moments))
