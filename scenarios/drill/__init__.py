@@ -1,11 +1,15 @@
-"""On-call drills: a service processes batches of work, and an incident affects every batch until the trainee fixes it.
+"""On-call drills: a trainee is paged for an incident in a running service, and is scored on the response.
 
-A batch is one run of the service's workload. Baseline batches run before the incident starts, and affected batches
-after it. The trainee acknowledges the page, diagnoses the root cause, applies mitigations and resolves the incident.
+The service runs its workload repeatedly, and each run is a *batch*. A typical drill:
 
-`plan` defines the batches and the candidate root causes, `actions` parses the trainee's commands, `session` runs the
-drill, `scoring` grades it and `debrief` explains it.
+1. Batches 1 and 2 are healthy *baseline* batches.
+2. The incident starts with batch 3. This and all later batches are *affected*. An alert pages the trainee.
+3. The trainee diagnoses the root cause, *pins* log lines as evidence, and changes settings to mitigate the incident.
+4. Batches 6 and 7 are *clean*: they have no violations and serve enough requests. The service has recovered.
 
-Saved drills keep the words of earlier releases. Where a stored word differs from the name in the code, it appears only
-in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.
+`plan` schedules the batches, `actions` parses the trainee's commands, `session` runs the drill, `scoring` grades it and
+`debrief` explains it.
+
+Saved drills keep the words of earlier faultline versions. Where a stored word differs from the name in the code, it
+appears only in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.
 """

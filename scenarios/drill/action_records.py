@@ -1,4 +1,4 @@
-"""TODO."""
+"""The records of a trainee's actions in a drill, and queries over them."""
 
 from __future__ import annotations
 
@@ -8,22 +8,18 @@ from enum import StrEnum
 import msgspec
 from msgspec import UNSET, UnsetType
 
-from scenarios.drill.actions import DrillAction, Verb, command_name
+from scenarios.drill.actions import DrillAction, Verb, to_display_name
 
-_FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
+_VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
 
 
 class ActionOutcome(StrEnum):
-    """What an action achieved, where that matters for the score and the batches do not show it.
-
-    A *repair* is an action in drills about a node or network fault in a Raft cluster. It sends a simulated crew, which
-    takes some time and succeeds only if the diagnosis is right.
-    """
+    """What an action achieved, where that matters for the score but does not show in the service's results."""
 
     NONE = ""
-    WAS_DOWN = "was_down"  # the restarted process was not running
-    REPAIRED = "repaired"
-    WRONG_REPAIR = "wrong_repair"  # the repair crew did not find the diagnosed fault
+    RESTARTED_DOWN_PROCESS = "was_down"
+    REPAIRED = "repaired"  # in the lab drill, the `repair` operation healed the fault
+    WRONG_REPAIR = "wrong_repair"  # in the lab drill, `repair` failed because the diagnosis was wrong
 
 
 class ActionRecord(msgspec.Struct, frozen=True):
@@ -45,7 +41,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     @property
     def is_unfinished(self) -> bool:
-        """Whether a delayed operation, such as a repair, ended without an outcome because the drill ended first."""
+        """Whether the action takes time, and the drill ended before it had an outcome."""
         return self.delayed_until_s > 0 and self.outcome == ActionOutcome.NONE
 
     @property
@@ -56,8 +52,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
     @property
     def description(self) -> str:
         """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
-        has_free_text = self.action.verb in _FREE_TEXT_VERBS
-        command = command_name(self.action.verb) + (":" if has_free_text else "")
+        has_free_text = self.action.verb in _VERBS_SHOWN_WITH_COLON
+        command = to_display_name(self.action.verb) + (":" if has_free_text else "")
         actor = f"[{self.actor}]" if self.actor else ""
         return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))
 
@@ -73,9 +69,9 @@ def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
 
 
 def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
-    """Return the actions that pinned evidence and were not undone, oldest first.
+    """Return the `pin` actions, which mark evidence, that were not undone. The oldest comes first.
 
-    Each key identifies the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
+    Each key names the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
     """
     pins: dict[str, ActionRecord] = {}
     for record in actions:

@@ -3,7 +3,7 @@
 In a drill, the trainee is paged for an incident in a service. The service runs its workload repeatedly, and each run is
 a batch. Commands are typed at the on-call console, or read from a script that also says when to perform them:
 
-    at 6 ack                             # acknowledge the page, 6 seconds after it
+    at 6 ack                             # 6 seconds after the page, acknowledge the page
     at 8 severity 2
     at 10 update Investigating           # post a status update
     at 20 pin ledger/payd order-1003     # mark this log file's latest line with the phrase as evidence
@@ -41,7 +41,7 @@ from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 
 
 class Verb(StrEnum):
-    """The kinds of action. Saved drills store the value, which may differ from the usual command: "take" is `ack`."""
+    """The kinds of action. Each value is the *stored verb*, the word that saved drills contain."""
 
     ACKNOWLEDGE = "take"
     STATUS = "status"  # never recorded
@@ -59,9 +59,9 @@ class Verb(StrEnum):
 
 
 VERBS = tuple(verb.value for verb in Verb)
-# The commands that help, messages and timelines show in place of the stored word.
-_COMMAND_NAMES: dict[str, str] = {Verb.ACKNOWLEDGE: "ack", Verb.MITIGATE: "mitigate", Verb.RESOLVE: "resolve"}
-# Maps each alternative spelling to its `Verb`, or to a read-only command of `queries`.
+# The verbs whose display name differs from the stored verb.
+_DISPLAY_NAMES: dict[str, str] = {Verb.ACKNOWLEDGE: "ack", Verb.MITIGATE: "mitigate", Verb.RESOLVE: "resolve"}
+# Typed command -> its stored verb, or a read-only command of `queries`.
 _ALIASES = {
     "ack": Verb.ACKNOWLEDGE.value,
     "acknowledge": Verb.ACKNOWLEDGE.value,
@@ -105,7 +105,7 @@ class DrillAction(msgspec.Struct, frozen=True):
     """A parsed command.
 
     Attributes:
-        verb: The value of a `Verb`.
+        verb: The stored verb.
         argument: Depends on the verb: a root cause's text, "SETTING=VALUE", a process, a severity or free text. For
             `pin`, it is a `LineId`, a log file, or "FILE PHRASE", which the console replaces with a `LineId`.
         at_s: In a script, the seconds after the first page at which to perform the action.
@@ -125,7 +125,7 @@ class DrillAction(msgspec.Struct, frozen=True):
             force_setattr(self, "root_cause_id", self.argument)
 
 
-def is_basic_script(script: Sequence[DrillAction]) -> bool:
+def is_v1_script(script: Sequence[DrillAction]) -> bool:
     """Return whether a script uses only commands that version 1 of the scoring rules had.
 
     Such a script pins only whole files, and never uses `unpin`, `detail`, `severity` or `update`.
@@ -145,17 +145,17 @@ class InvalidAction(UsageError):
         self.column = column
 
 
-def resolve_alias(word: str) -> str:
-    """Lowercase a typed command and replace an alias with its internal word, such as `ack` with "take"."""
+def to_stored_verb(word: str) -> str:
+    """Convert a typed command to its stored verb, such as `ACK` to "take". Other words are only lowercased."""
     if _SEVERITY_COMMAND.fullmatch(word):
         return Verb.SEVERITY.value
     return _ALIASES.get(word.lower(), word.lower())
 
 
-def command_name(word: str) -> str:
-    """Return the spelling of a command that help and messages show, such as "ack" for `take` or `acknowledge`."""
-    verb = resolve_alias(word)
-    return _COMMAND_NAMES.get(verb, verb)
+def to_display_name(word: str) -> str:
+    """Convert a command or a stored verb to the name that help and messages show, such as "take" to "ack"."""
+    verb = to_stored_verb(word)
+    return _DISPLAY_NAMES.get(verb, verb)
 
 
 def parse_drill_script(
@@ -192,11 +192,11 @@ def parse_action(
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _COMMAND_LINE.match(line)
     assert match is not None, "a line with a word in it matches"
-    verb = resolve_alias(match["verb"])
+    verb = to_stored_verb(match["verb"])
     part = "verb"
     try:
         if verb not in VERBS:
-            names = [*map(command_name, VERBS)]
+            names = [*map(to_display_name, VERBS)]
             suggestion = did_you_mean(verb, [*VERBS, *names])
             raise UsageError(f"unknown action {match['verb']!r}{suggestion}; expected one of {', '.join(names)}")
         part = "time"

@@ -1,11 +1,9 @@
 """Pages a drill's trainee when one of the incident's alert rules fires, such as a rule on the error rate.
 
-A drill runs the service's workload repeatedly, and each run is a batch. The first batches run before the incident
-starts. These baseline batches supply the normal values that some rules compare with. In later batches, the rules are
-evaluated as the service writes its log records.
+The service's workload runs repeatedly, and each run is a batch. The batches before the incident supply the baseline
+that some rules compare with. In later batches, the rules are evaluated as the service writes its log records.
 
-Each batch starts with fresh metrics, but an alert that has fired clears only after a whole batch in which it did not
-fire.
+Invariant: an alert clears only after a whole batch in which it did not fire, although each batch has fresh metrics.
 """
 
 from __future__ import annotations
@@ -24,35 +22,39 @@ from scenarios.watch.messages import RecordLines
 
 
 def list_alerts(
-    pages: Sequence[AlertFired], states: Sequence[AlertState], batches: Sequence[BatchResult]
+    firings: Sequence[AlertFired], monitored: Sequence[AlertState], batches: Sequence[BatchResult]
 ) -> tuple[AlertState, ...]:
     """Return the state of every alert that has fired in the drill, in the order in which they first fired.
 
     Args:
-        pages: One entry for each time that an alert fired.
-        states: `AlertMonitor.states`. In a resumed drill, it lacks the alerts that fired only before the interruption.
+        firings: One entry for each time that an alert fired.
+        monitored: `AlertMonitor.states`. After a drill is resumed, it lacks the alerts that have not fired again.
         batches: The completed batches.
     """
-    measured = {state.name: state for state in states}
+    measured = {state.name: state for state in monitored}
     last_began_s = batches[-1].began_s if batches else 0.0
     return tuple(
         # An alert that the monitor has not seen counts as cleared if a whole batch has run since it last fired.
-        measured.get(name) or AlertState(name, page.at_s >= last_began_s, page.message)
-        for name, page in {page.name: page for page in pages}.items()
+        measured.get(name) or AlertState(name, firing.at_s >= last_began_s, firing.message)
+        for name, firing in {firing.name: firing for firing in firings}.items()
     )
 
 
 class AlertMonitor:
-    """Evaluates the alert rules while a batch's workload runs, and calls `page` for each alert that fires.
+    """Evaluates the alert rules during each batch, and calls `on_alert` for each alert that fires.
+
+    For each batch, call `begin_batch`, `start_workload`, then `add_records` and `check` repeatedly, then
+    `end_workload`. After the last record, which can arrive later, call `finish_baseline_batch` or
+    `finish_affected_batch`.
 
     Attributes:
-        baselines: The value of each alert's metric in the last baseline batch, by metric.
+        baselines: The value of each rule's metric in the last baseline batch, by metric.
     """
 
-    def __init__(self, spec: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
+    def __init__(self, spec: IncidentSpec, scale: float, on_alert: Callable[[AlertFired], None]) -> None:
         self._rules = spec.drill.alert_rules
         self._scale = scale
-        self._page = page
+        self._on_alert = on_alert
         self._evaluators: list[AlertEvaluator] = []
         self._ended_ns = 0
         self._states: dict[str, AlertState] = {}
@@ -63,7 +65,7 @@ class AlertMonitor:
         """The current state of each alert that has fired since this monitor was created."""
         return tuple(self._states.values())
 
-    def reset(self) -> None:
+    def begin_batch(self) -> None:
         """Forget the previous batch, but keep the baselines."""
         self._evaluators = []
         self._ended_ns = 0
@@ -92,7 +94,7 @@ class AlertMonitor:
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)
             self._update_state(evaluator, is_final=is_final)
             if alert is not None:
-                self._page(alert)
+                self._on_alert(alert)
 
     def _update_state(self, evaluator: AlertEvaluator, *, is_final: bool) -> None:
         rule = evaluator.alert
@@ -103,15 +105,14 @@ class AlertMonitor:
             is_cleared = is_final and evaluator.fired is None
             self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=value)
 
-    def finish(self, *, is_baseline: bool) -> None:
-        """End a batch: update `baselines` if it was a baseline batch, and otherwise check the rules a last time.
+    def finish_baseline_batch(self) -> None:
+        """Store the metrics of a batch before the incident in `baselines`."""
+        values = (
+            (evaluator.alert.expression, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
+        )
+        self.baselines = {measure: value for measure, value in values if value is not None}
 
-        Call this after the batch's last record, which can arrive after `end_workload`.
-        """
-        if is_baseline:
-            values = (
-                (evaluator.alert.expression, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
-            )
-            self.baselines = {measure: value for measure, value in values if value is not None}
-        elif self._ended_ns:
+    def finish_affected_batch(self) -> None:
+        """Evaluate the rules a last time, and clear the alerts that did not fire in this batch."""
+        if self._ended_ns:
             self.check(self._ended_ns, is_final=True)

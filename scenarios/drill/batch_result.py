@@ -1,4 +1,4 @@
-"""TODO."""
+"""The result of a batch, which is one run of the service's workload in a drill."""
 
 from __future__ import annotations
 
@@ -36,25 +36,26 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def clean(self) -> bool:
-        """Whether the batch had no violations and completed enough work, which a stopped service does not."""
-        return self.served >= SERVED_MIN and self.has_no_impact
+        """Whether the batch had no violations and completed enough work."""
+        return self.served >= SERVED_MIN and self.has_no_violations
 
     @property
-    def unserved(self) -> float:
-        """The share of the expected work that was not completed; 0 if `served` is at least `SERVED_MIN`."""
+    def unserved_share(self) -> float:
+        """The share of the expected work that is missing, or 0 for a shortfall that `SERVED_MIN` tolerates."""
         return 0.0 if self.served >= SERVED_MIN else 1 - self.served
 
     @property
-    def has_no_impact(self) -> bool:
-        """Whether the batch had no violations. This is the first of the two conditions of `clean`."""
+    def has_no_violations(self) -> bool:
+        """Whether the oracle found nothing wrong, however little work the batch completed."""
         # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
         # at all.
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
     def invalid(self) -> bool:
-        """Whether the batch cannot be scored: an overloaded host, an ERROR verdict, or an unclean baseline batch."""
-        return self.host_overloaded or self.verdict == "ERROR" or (not self.affected and not self.clean)
+        """Whether the result says nothing about the incident, so that the batch is not scored."""
+        is_failed_baseline = not self.affected and not self.clean
+        return self.host_overloaded or self.verdict == "ERROR" or is_failed_baseline
 
 
 def format_violations(count: int) -> str:

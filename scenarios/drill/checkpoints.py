@@ -89,7 +89,7 @@ def checkpointing(
                     trainee=trainee,
                     result_file=result_file,
                     spec=spec,
-                    resume_state=session.resume_state(),
+                    resume_state=session.build_resume_state(),
                 ),
             )
 

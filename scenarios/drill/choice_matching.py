@@ -1,4 +1,7 @@
-"""TODO."""
+"""Finds the root cause that the argument of a `diagnose` command refers to.
+
+A script may have been written for an earlier version of faultline, so it can also use that version's ids and texts.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ from scenarios.drill.choices import Choice
 def select_choice(
     argument: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool
 ) -> Choice:
-    """Select a root cause by its letter, its id, or a phrase that only one root cause contains."""
+    """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
+
+    Set `scripted` if the command comes from a script. Raise `UsageError` unless exactly one root cause matches.
+    """
     phrase = " ".join(argument.strip("\"'“”").lower().split())
     if len(phrase) == 1:
         letters = dict(zip("abcdefgh", choices, strict=False))
@@ -21,7 +27,7 @@ def select_choice(
         return letters[phrase]
     by_text = _match_text(phrase, choices)
     by_former_text = [
-        choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)
+        choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.former_texts)
     ]
     # A typed phrase is matched against the current wordings first. A script may predate a rewording, so its phrase is
     # matched against the former wordings first.
@@ -30,8 +36,8 @@ def select_choice(
         searches = [
             _match_id(phrase, choices),
             _match_id(phrase, former_choices),
-            *_match_former_wordings(phrase, former_choices),
-            *_match_former_wordings(phrase, choices),
+            *_match_former_texts(phrase, former_choices),
+            *_match_former_texts(phrase, choices),
             by_text or _match_text(phrase, former_choices),
         ]
     for matches in searches:
@@ -53,10 +59,10 @@ def _match_text(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
     return [choice for choice in choices if phrase and phrase in choice.text.lower()]
 
 
-def _match_former_wordings(phrase: str, choices: Sequence[Choice]) -> Iterator[list[Choice]]:
+def _match_former_texts(phrase: str, choices: Sequence[Choice]) -> Iterator[list[Choice]]:
     """Search each earlier version of the root causes' texts for `phrase`, oldest first, and yield its matches."""
     # Search the versions separately: a script's phrase is unique only in the version that it was written for.
-    for generation in range(max((len(choice.formerly) for choice in choices), default=0)):
+    for generation in range(max((len(choice.former_texts) for choice in choices), default=0)):
         # A choice with no former wording for this version is matched by its current text.
-        wordings = [(*choice.formerly[generation:], choice.text)[0] for choice in choices]
+        wordings = [(*choice.former_texts[generation:], choice.text)[0] for choice in choices]
         yield [choice for choice, text in zip(choices, wordings, strict=True) if phrase and phrase in text.lower()]

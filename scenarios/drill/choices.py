@@ -1,4 +1,7 @@
-"""TODO."""
+"""Builds the menu of candidate root causes from which a drill's trainee picks a diagnosis.
+
+Earlier versions of faultline offered other menus. These are still built, because drill scripts refer to their entries.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,12 @@ class Choice(msgspec.Struct, frozen=True):
 
     Attributes:
         id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
-        formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
-        former_ids: Its ids in earlier versions of faultline.
+        former_texts, former_ids: Its texts and ids in earlier versions of faultline, oldest first.
     """
 
     id: str
     text: str
-    formerly: tuple[str, ...] = ()
+    former_texts: tuple[str, ...] = msgspec.field(default=(), name="formerly")
     former_ids: tuple[str, ...] = ()
 
     @classmethod
@@ -32,8 +34,8 @@ class Choice(msgspec.Struct, frozen=True):
 
 
 FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
-# Existing drill scripts select this choice by the wording in `formerly`, so that wording must never change.
-FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
+# Existing drill scripts select this choice by the former text, so that text must never change.
+FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, former_texts=("no customer is harmed: the alarm is too tight",))
 
 
 class Menus(NamedTuple):
@@ -46,7 +48,7 @@ class Menus(NamedTuple):
 def pick_incident_choices(
     spec: IncidentSpec, others: Iterable[IncidentSpec], seed: int, level: int, count: int, rng: random.Random
 ) -> Menus:
-    """Pick `count` choices for a drill of `spec`. If it has too few wrong diagnoses, borrow root causes from `others`."""
+    """Pick `count` choices for a drill of `spec`. If it has too few of its own, borrow root causes from `others`."""
     correct = Choice.from_diagnosis(spec.drill.root_cause)
     own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
     similar = sorted(
@@ -55,7 +57,7 @@ def pick_incident_choices(
     borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
     sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
     # Earlier versions offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
-    former_own = [choice for choice in own if choice.formerly] or own
+    former_own = [choice for choice in own if choice.former_texts] or own
     return shuffle_choices(
         [correct, *sampled, FALSE_ALARM, *borrowed][:count],
         [correct, *[*former_own, *borrowed][: count - 2], FALSE_ALARM],
@@ -64,7 +66,7 @@ def pick_incident_choices(
 
 
 def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:
-    """Shuffle the current choices and those of earlier faultline versions with the same permutation.
+    """Shuffle the current menu and the former one with the same permutation.
 
     Both must start with the true root cause. It then keeps its menu letter, which older drill scripts rely on.
     """

@@ -1,8 +1,4 @@
-"""Compares the results of several people, and finds the weak areas of each person and of the team.
-
-A part is one component of a drill's score, such as diagnosis or evidence. A family is a group of incidents on one
-topic. "The team" means all compared people together. It is unrelated to a team drill, in which several people share one
-score.
+"""Compares the drill results of several people, and finds the weak areas of each person and of the whole group.
 
 Invariants:
 - An average never mixes drills that were scored under different versions of the scoring rules.
@@ -18,12 +14,12 @@ from statistics import fmean, median
 
 import msgspec
 
-from scenarios.drill.debrief.score_breakdown import describe_comparability
+from scenarios.drill.debrief.score_breakdown import explain_incomparability
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.results import Result, find_spec
 from scenarios.drill.score import PART_NAMES, Reason
 
-WEAK_PERCENT = 70  # a part or family whose average is below this share of its points is a weak area
+WEAK_PERCENT = 70  # a score part or incident family with a lower average is a weak area
 DEDUCTIONS_LISTED_MAX = 3
 TEAM_EXCLUSION_REASON = "the score belongs to a team"  # see `exclusion_reason`
 
@@ -32,31 +28,29 @@ class DeductionCount(msgspec.Struct, frozen=True):
     """How many drills lost points for one reason, and the points that they lost in total."""
 
     code: Reason
-    drills: int
+    drill_count: int
     points: float
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """The averages of one person or of the team. Percentages are of the available points.
+    """The averages of one person or of the whole group. Percentages are of the available points.
 
     Attributes:
-        name: The person; empty for the team.
-        drills: The number of drills.
-        recovered: The number of drills in which the service recovered.
-        diagnosed: The number of drills with a correct diagnosis.
+        name: The person; empty for the group.
+        recovered_count, diagnosed_count: The number of drills with a recovery, and with a correct diagnosis.
         ack_s: The median time to acknowledge the page. Drills without an acknowledgement are omitted.
         mitigate_s: The median time to mitigate. Drills in which the service did not recover are omitted.
-        part_percents: The mean percentage for each part, by display name.
+        part_percents: The mean percentage for each part of the score, such as "diagnosis".
         weak_parts: The parts below `WEAK_PERCENT`, weakest first.
         deductions: The most frequent reasons for lost points.
-        weak_families: The incident families whose mean score is below `WEAK_PERCENT`, weakest first.
+        weak_families: The incident families (topics) whose mean score is below `WEAK_PERCENT`, weakest first.
     """
 
     name: str
-    drills: int
+    drill_count: int
     mean_score: float
-    recovered: int
-    diagnosed: int
+    recovered_count: int
+    diagnosed_count: int
     ack_s: float | None
     mitigate_s: float | None
     part_percents: dict[str, int]
@@ -66,17 +60,17 @@ class Summary(msgspec.Struct, frozen=True):
 
 
 class Comparison(msgspec.Struct, frozen=True):
-    """The summaries of the drills under one version of the rules.
+    """The summaries of the drills under one version of the scoring rules.
 
     Attributes:
-        rules: The version of the scoring rules.
         people: Ordered by mean score, highest first.
+        overall: The summary of all their drills together.
         same_drills: Whether everybody ran the same incidents, seeds and levels.
     """
 
-    rules: int
+    rules_version: int
     people: tuple[Summary, ...]
-    team: Summary
+    overall: Summary
     same_drills: bool
 
 
@@ -84,7 +78,7 @@ def exclusion_reason(drill: SavedDrill) -> str:
     """Return why a drill is left out of averages, or "" if it counts."""
     return (
         drill.score.unscored_reason
-        or describe_comparability(drill)
+        or explain_incomparability(drill)
         or (TEAM_EXCLUSION_REASON if drill.log.is_team_effort else "")
     )
 
@@ -99,7 +93,7 @@ def compare(results: Iterable[Result]) -> list[Comparison]:
     by_rules: dict[int, list[Result]] = defaultdict(list)
     for result in results:
         if not exclusion_reason(result.drill):
-            by_rules[result.drill.log.rules].append(result)
+            by_rules[result.drill.log.rules_version].append(result)
     return [_compare_people(rules, by_rules[rules]) for rules in sorted(by_rules, reverse=True)]
 
 
@@ -130,10 +124,10 @@ def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
     part_percents = _mean_percents(part_shares)
     return Summary(
         name=name,
-        drills=len(drills),
+        drill_count=len(drills),
         mean_score=round(fmean(score.total for score in scores), 1),
-        recovered=sum(score.recovered for score in scores),
-        diagnosed=sum(score.is_diagnosis_correct for score in scores),
+        recovered_count=sum(score.recovered for score in scores),
+        diagnosed_count=sum(score.is_diagnosis_correct for score in scores),
         ack_s=_median_s(score.times.acknowledge_s for score in scores),
         mitigate_s=_median_s(score.times.recover_s for score in scores),
         part_percents=part_percents,
@@ -166,5 +160,5 @@ def _frequent_deductions(drills: Sequence[SavedDrill]) -> tuple[DeductionCount, 
         for deduction in drill.score.deductions:
             points[deduction.code] += deduction.points
     counts = [DeductionCount(code, occurrences[code], round(lost, 1)) for code, lost in points.items()]
-    counts.sort(key=lambda count: (-count.drills, -count.points))
+    counts.sort(key=lambda count: (-count.drill_count, -count.points))
     return tuple(counts[:DEDUCTIONS_LISTED_MAX])

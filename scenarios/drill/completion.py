@@ -8,7 +8,7 @@ commands. The functions here are pure.
 from __future__ import annotations
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import VERBS, Verb, command_name, parse_action, resolve_alias
+from scenarios.drill.actions import VERBS, Verb, parse_action, to_display_name, to_stored_verb
 from scenarios.drill.plan import Plan
 from scenarios.drill.score import HINT_COST
 from scenarios.spec.model import IncidentSpec
@@ -68,7 +68,7 @@ def complete_line(
         else tuple(adjustable),
     }
     return tuple(
-        f"{verb} {word}" for word in arguments.get(resolve_alias(verb), ()) if word.lower().startswith(rest.lower())
+        f"{verb} {word}" for word in arguments.get(to_stored_verb(verb), ()) if word.lower().startswith(rest.lower())
     )
 
 
@@ -81,11 +81,11 @@ def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     - Any other action is shown with its parsed argument.
     """
     verb, _, rest = text.strip().partition(" ")
-    name = command_name(verb)
+    name = to_display_name(verb)
     if name not in USAGES:
         found = [word for word in USAGES if word.startswith(name)]
         return (" · ".join(found or USAGES),)
-    if resolve_alias(verb) not in VERBS or not rest:
+    if to_stored_verb(verb) not in VERBS or not rest:
         return (USAGES[name],)
     try:
         action = parse_action(text, spec, plan.choices)

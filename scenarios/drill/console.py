@@ -1,11 +1,10 @@
 """The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
 
-The `Driver` runs the service. The `Journal` records what happens in the drill, and *announces* it to listeners as text.
+The `Driver` runs the service's workload repeatedly, and each run is a batch. The `Journal` records what happens, and
+*announces* it to listeners as text.
 
-- A *batch* is one run of the service's workload. It is *clean* if it had no violations and served enough requests.
-- A *pin* is a log line or log file that the trainee marked as evidence.
-- The `resolve` command declares the incident over. It is *accepted* if the latest batch was clean, but the incident is
-  *resolved* only once a second clean batch has confirmed the recovery.
+The `resolve` command declares the incident over. It is *accepted* if the latest batch was clean (see
+`BatchResult.clean`). The incident is *resolved* once a second clean batch has confirmed the recovery.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from msgspec.structs import replace
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.action_records import ActionOutcome, ActionRecord, current_pins, last_action
-from scenarios.drill.actions import DrillAction, LineId, Verb, command_name
+from scenarios.drill.actions import DrillAction, LineId, Verb, to_display_name
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
@@ -28,31 +27,31 @@ from scenarios.drill.observations import BatchObservation
 from scenarios.drill.recovery import is_resolve_accepted
 
 ALREADY_ACKNOWLEDGED = "already acknowledged"
-COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
-_VERBS_REQUIRING_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
+RERUN_NOTICE = "one more request batch will run without your mitigations, for comparison"
+_VERBS_REQUIRING_ALERT = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
 
 
 class Console:
     """Applies actions through the driver and records them in the journal.
 
     Attributes:
-        resolve_requested: Whether the trainee's last `resolve` command was accepted.
-        resolved_while_idle: Set if the incident is resolved between two batches, to end the wait for the next one.
-        read_batch: An optional replacement for `Driver.load_observation`, which reads a completed batch's log lines.
+        has_accepted_resolve: Whether the trainee's last `resolve` command was accepted.
+        resolved_event: Wakes the session if the incident is resolved while it waits for the next batch.
+        load_batch: Loads a completed batch's log lines. A UI that caches them sets this to avoid reading the files.
     """
 
     def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
         self._journal = journal
         self._driver = driver
         self._hints = hints
-        self.resolve_requested = False
-        self.resolved_while_idle = asyncio.Event()
-        self.read_batch: Callable[[BatchResult], BatchObservation] | None = None
+        self.has_accepted_resolve = False
+        self.resolved_event: asyncio.Event = asyncio.Event()
+        self.load_batch: Callable[[BatchResult], BatchObservation] | None = None
 
     @property
     def resolved(self) -> bool:
         """Whether `resolve` was accepted and the recovery is confirmed."""
-        return self.resolve_requested and self._journal.recovered
+        return self.has_accepted_resolve and self._journal.recovered
 
     @property
     def status(self) -> str:
@@ -66,14 +65,14 @@ class Console:
 
     @property
     def log_files(self) -> tuple[str, ...]:
-        """The log files that have had records so far, and can therefore be pinned."""
+        """The log files that have had records so far, and can therefore be pinned as evidence."""
         observations = (*self._journal.observations, self._driver.observe())
         return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
 
     def perform(self, action: DrillAction, actor: str = "") -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
-        if action.verb in _VERBS_REQUIRING_PAGE and not self._journal.paged.is_set():
-            raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
+        if action.verb in _VERBS_REQUIRING_ALERT and not self._journal.paged.is_set():
+            raise UsageError(f"{to_display_name(action.verb)}: you have not been paged yet")
         if reply := self.reply_without_recording(action):
             return reply
         effect = ""
@@ -82,7 +81,7 @@ class Console:
             effect = self._driver.change_setting(action.argument)
         elif action.verb == Verb.RESTART:
             if any(process.name == action.argument and not process.up for process in self._driver.observe().processes):
-                outcome = ActionOutcome.WAS_DOWN
+                outcome = ActionOutcome.RESTARTED_DOWN_PROCESS
             effect = self._driver.restart(action.argument)
         elif action.verb == Verb.RESOLVE:
             effect = self._resolve()
@@ -119,10 +118,10 @@ class Console:
         except UsageError as error:
             self._journal.announce(str(error))
 
-    def resume(self) -> None:
-        """Recompute `resolve_requested` after the journal was restored."""
+    def restore_from_journal(self) -> None:
+        """Recompute the console's state after the journal of an interrupted drill was loaded."""
         request = last_action(self._journal.actions, Verb.RESOLVE)
-        self.resolve_requested = request is not None and is_resolve_accepted(
+        self.has_accepted_resolve = request is not None and is_resolve_accepted(
             self._journal.valid_affected_batches, request.at_s
         )
 
@@ -152,7 +151,7 @@ class Console:
     def _lines_by_batch(self, batch_number: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
         """Yield the number and log lines of each batch, newest first. With `batch_number`, yield only that batch."""
         journal = self._journal
-        read_batch = self.read_batch or self._driver.load_observation
+        load_batch = self.load_batch or self._driver.load_observation
         if (
             journal.is_batch_running
             and journal.current_batch is not None
@@ -161,7 +160,7 @@ class Console:
             yield journal.current_batch.number, self._driver.observe().lines
         for batch, observation in reversed([*zip(journal.batches, journal.observations, strict=False)]):
             if batch_number in (None, batch.number):
-                yield batch.number, observation.lines or read_batch(batch).lines
+                yield batch.number, observation.lines or load_batch(batch).lines
 
     def _find_pin_to_remove(self, argument: str) -> str:
         """Return the latest pin that matches the argument of an `unpin` command. Raise `UsageError` if none does."""
@@ -193,13 +192,13 @@ class Console:
     def _resolve(self) -> str:
         """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
         affected = self._journal.valid_affected_batches
-        self.resolve_requested = bool(affected) and affected[-1].clean
-        if not self.resolve_requested:
+        self.has_accepted_resolve = bool(affected) and affected[-1].clean
+        if not self.has_accepted_resolve:
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:
             return "pending: waiting for a second clean request batch to confirm recovery"
-        comparison = f"; {COMPARISON_NOTICE}" if self._driver.needs_comparison else ""
+        comparison = f"; {RERUN_NOTICE}" if self._driver.needs_unmitigated_rerun else ""
         if self._journal.is_batch_running:
             return f"pending: waiting for the current request batch to confirm recovery{comparison}"
-        self.resolved_while_idle.set()
+        self.resolved_event.set()
         return f"incident resolved{comparison}"

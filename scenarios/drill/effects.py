@@ -1,12 +1,7 @@
 """Stores what each setting change does to an incident, as measured by `faultline matrix SLUG --save`.
 
-An incident has a broken variant, which shows the failure, and a fixed variant. A *change* gives one setting of the
-broken variant another value, such as `fencing=on`. The command runs the broken variant once without a change (the
-*unmitigated* run), and once for each change that a drill's trainee can make. It records each run's verdict, violation
-count and *served share*: the work that the run completed, relative to the fixed variant.
-
-A drill's debrief uses the measurements to explain the trainee's changes. The drill also uses harmless changes as
-*decoys*: it presents them as recent deployments, although they did not cause the incident.
+The command runs the incident's broken variant once as it is (the *unmitigated* run), and once for each change that a
+drill's trainee can make, such as `fencing=on`. A drill's debrief uses the results to explain the trainee's changes.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -27,6 +22,7 @@ from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.catalog import incident_file
 from scenarios.drill.batch_result import SERVED_MIN
 from scenarios.drill.rating import Rating
+from scenarios.drill.setting_change import SettingChange, setting_name
 from scenarios.record_writer import write_atomically
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
@@ -38,7 +34,7 @@ SHIPPED_FILE = "effects.json"
 SIGNIFICANT_CHANGE = 0.2  # the smallest relative difference from the unmitigated run that counts as better or worse
 SERVED_TOLERANCE = 0.03  # served shares that differ by no more than this count as equal
 
-Settings = tuple[str, ...]  # a set of changes, each written as `SETTING=VALUE`
+Changes = tuple[SettingChange, ...]
 Warn = Callable[[str], None]
 
 
@@ -47,9 +43,9 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 
 
 class Measurement(msgspec.Struct, frozen=True):
-    """The result of one run with the changes in `settings`. `served` is its served share, from 0 to 1."""
+    """The result of one run with `changes`. `served` is its completed work relative to the fixed variant (0 to 1)."""
 
-    settings: Settings
+    settings: Changes = msgspec.field(name="settings")
     verdict: str
     violations: int
     served: float
@@ -65,10 +61,10 @@ class Effects(msgspec.Struct, frozen=True):
 
     Attributes:
         unmitigated: The run of the broken variant without any change.
-        single_settings: The runs with one change each.
+        single_change_runs: The runs with one change each.
         minimal_fix: The smallest set of changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: Those of `neutral_settings` that also have no effect when they are combined with the fix.
+        harmless: The changes that have no effect, either alone or together with the fix. Drills use them as decoys.
         repeat_violations: The violation counts of repeats of the unmitigated run, which show its random variation.
     """
 
@@ -77,28 +73,26 @@ class Effects(msgspec.Struct, frozen=True):
     seed: int
     unmitigated: Measurement = msgspec.field(name="untouched")
     single_settings: tuple[Measurement, ...] = msgspec.field(name="alone")
-    minimal_fix: Settings = msgspec.field(name="cure")
+    minimal_fix: Changes = msgspec.field(name="cure")
     measured_locally: bool = msgspec.field(default=True, name="here")
-    harmless: Settings = ()
+    harmless: Changes = ()
     repeat_violations: tuple[int, ...] = msgspec.field(default=(), name="again")
 
     @property
-    def neutral_settings(self) -> Settings:
-        """The changes that have no effect on their own, and whose setting is not part of the minimal fix."""
-        fix_names = {setting.partition("=")[0] for setting in self.minimal_fix}
+    def neutral_settings(self) -> Changes:
+        """The candidates for `harmless`: changes without an effect alone, to settings outside the minimal fix."""
+        fix_names = {setting_name(setting) for setting in self.minimal_fix}
         alone = (
             measurement
             for measurement in self.single_settings
             if self.classify(measurement) is Rating.NONE and self._matches_unmitigated(measurement)
         )
         return tuple(
-            measurement.settings[0]
-            for measurement in alone
-            if measurement.settings[0].partition("=")[0] not in fix_names
+            measurement.settings[0] for measurement in alone if setting_name(measurement.settings[0]) not in fix_names
         )
 
     @property
-    def helpful_settings(self) -> Settings:
+    def helpful_changes(self) -> Changes:
         """The changes that fix the incident, are part of its minimal fix, or reduce its impact."""
         helpful = (Rating.FIXES, Rating.PART_OF_FIX, Rating.MITIGATES)
         return tuple(
@@ -159,12 +153,12 @@ def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
     )
 
 
-def measure_run(spec: IncidentSpec, settings: Settings, outcome: Outcome) -> Measurement:
-    """Build the measurement of a finished run that changed `settings`."""
-    return Measurement(settings, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
+def measure_run(spec: IncidentSpec, changes: Changes, outcome: Outcome) -> Measurement:
+    """Build the measurement of a finished run with `changes`."""
+    return Measurement(changes, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
 
 
-def fixed_settings(spec: IncidentSpec) -> Settings:
+def fixed_settings(spec: IncidentSpec) -> Changes:
     """Return the setting changes that a trainee would have to make to reach the fixed variant."""
     return tuple(
         f"{setting.name}={setting.fixed}"
@@ -173,33 +167,33 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
     )
 
 
-def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
-    """Return whether the measurements show that `settings`, the value of every setting by name, fix the incident.
+def is_measured_fix(spec: IncidentSpec, effects: Effects, values: Mapping[str, str]) -> bool:
+    """Return whether the measurements show that `values`, the value of every setting by name, fix the incident.
 
     The values must include a measured fix. Each other setting must have its broken value, its fixed value, or a value
     that was measured to be harmless.
     """
-    assignments = {f"{name}={value}" for name, value in settings.items()}
+    assignments = {f"{name}={value}" for name, value in values.items()}
     fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
     known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
     return any(fix and {*fix} <= assignments <= {*fix, *known, *effects.harmless} for fix in fixes)
 
 
-def find_minimal_fix(settings: Settings, is_fix: Callable[[Settings], bool]) -> Settings:
-    """Reduce `settings` to a minimal fix, or return () if they do not fix the incident.
+def find_minimal_fix(changes: Changes, is_fix: Callable[[Changes], bool]) -> Changes:
+    """Reduce `changes` to a minimal fix, or return () if they do not fix the incident.
 
     A single sufficient change is preferred. Otherwise changes are dropped one at a time while the rest still work.
     """
-    if not is_fix(settings):
+    if not is_fix(changes):
         return ()
-    for setting in reversed(settings):
-        if is_fix((setting,)):
-            return (setting,)
-    for setting in settings:
-        rest = tuple(other for other in settings if other != setting)
+    for change in reversed(changes):
+        if is_fix((change,)):
+            return (change,)
+    for change in changes:
+        rest = tuple(other for other in changes if other != change)
         if rest and is_fix(rest):
-            settings = rest
-    return settings
+            changes = rest
+    return changes
 
 
 def save(folder: Path, effects: Effects) -> Path:
@@ -212,16 +206,16 @@ def save(folder: Path, effects: Effects) -> Path:
 
 def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
     """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
-    return _load_or_warn(lambda: read(folder, slug), warn) or _load_or_warn(lambda: load_shipped(slug), warn)
+    return _load_or_warn(lambda: read(folder, slug), warn) or _load_or_warn(lambda: read_shipped(slug), warn)
 
 
-def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
+def load_minimal_fix(slug: str, warn: Warn | None = None) -> Changes:
     """Return the minimal fix from the shipped effects, or () if none was measured."""
     found = load_effects(None, slug, warn)
     return found.minimal_fix if found is not None else ()
 
 
-def load_shipped(slug: str) -> Effects | None:
+def read_shipped(slug: str) -> Effects | None:
     """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
     found = _read_effects_file(incident_file(slug, SHIPPED_FILE))
     return msgspec.structs.replace(found, measured_locally=False) if found is not None else None

@@ -11,12 +11,12 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.actions import DrillAction, is_basic_script
+from scenarios.drill.actions import DrillAction, is_v1_script
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
 from scenarios.drill.driver import Driver
-from scenarios.drill.effects import is_measured_fix, load_shipped
-from scenarios.drill.impact_units import describe_live_batch
+from scenarios.drill.effects import is_measured_fix, read_shipped
+from scenarios.drill.impact_units import describe_batch_for_console
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.lab.alerts import LabAlertMonitor
@@ -48,9 +48,9 @@ def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> P
     """Plan a drill at the difficulty `level`. `batches` limits the runs of the workload; 0 uses the level's default."""
     if spec.slug == LAB:
         return plan_lab_drill(seed, level, batches)
-    measured = load_shipped(spec.slug)
+    measured = read_shipped(spec.slug)
     harmless = measured.harmless if measured is not None else ()
-    helpful = measured.helpful_settings if measured is not None else ()
+    helpful = measured.helpful_changes if measured is not None else ()
     others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
     return plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
 
@@ -74,14 +74,14 @@ def create_session(
         backends: The URLs of external servers, by backend name.
         blind: Whether the incident's name is hidden from the trainee.
     """
-    journal = Journal(listener, partial(describe_live_batch, spec.slug, spec.drill))
-    measured = None if spec.slug == LAB else load_shipped(spec.slug)
+    journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
+    measured = None if spec.slug == LAB else read_shipped(spec.slug)
     driver: Driver
     if spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
-        requires_detail = bool(rubric.detail_question) and not is_basic_script(script)
+        requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
         driver = LabDriver(
-            spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_detail=requires_detail
+            spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_faulty_nodes=requires_faulty_nodes
         )
     else:
         monitor = AlertMonitor(spec, scale, journal.page)

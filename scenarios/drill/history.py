@@ -29,7 +29,7 @@ from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
 from scenarios.drill.plan import LEVELS
 from scenarios.drill.score import MAX_POINTS, PART_NAMES, Score
-from scenarios.drill.scoring import CURRENT_RULES, score_drill
+from scenarios.drill.scoring import CURRENT_RULES_VERSION, score_drill
 from scenarios.drill.team import Team
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
@@ -200,8 +200,8 @@ def validate(drill: SavedDrill) -> str:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
     if drill.log.target_multiplier <= 0:
         return f"log.pars is {drill.log.target_multiplier:g}: expected a positive number"
-    if not 1 <= drill.log.rules <= CURRENT_RULES:
-        return f"log.rules is {drill.log.rules}: expected a version from 1 to {CURRENT_RULES}"
+    if not 1 <= drill.log.rules_version <= CURRENT_RULES_VERSION:
+        return f"log.rules is {drill.log.rules_version}: expected a version from 1 to {CURRENT_RULES_VERSION}"
     if drill.spec is not None and sum(diagnosis.right for diagnosis in drill.spec.drill.diagnoses) != 1:
         return "spec.drill.diagnosis: expected exactly one right diagnosis"
     try:

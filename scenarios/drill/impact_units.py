@@ -1,18 +1,16 @@
 """Counts and describes the customer impact of a drill, for example as "10 orders charged twice".
 
-A drill runs the service's workload repeatedly, and each run is a batch. The incident's oracle checks each batch and
-reports violations. A batch is clean if it had no violations and completed enough of its expected work.
+A drill runs the service's workload repeatedly, and each run is a batch. A batch is *clean* if the incident's oracle
+found no violations and enough of the expected work was completed.
 
-An incident can define a business unit for its impact, such as "orders charged twice". Each batch then stores a count in
-that unit. Without such counts, the impact is reported as a number of violations, which is never converted to the
-business unit.
-
-Some incidents take that count from a metric rather than from the violations. A clean batch can then still have impact.
+An incident can define a *business unit* for its impact, such as "orders charged twice". Otherwise, the impact is
+reported as a number of violations.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from enum import Enum, auto
 
 import msgspec
 
@@ -38,31 +36,36 @@ def format_duration(seconds: float) -> str:
     return f"{minutes} min {rest} s" if rest else f"{minutes} min"
 
 
-def impacted_batches(log: DrillLog) -> list[BatchResult]:
-    """Return the batches of the incident that are not clean, except those without a valid result, as after an error."""
-    return [batch for batch in log.valid_affected if not batch.clean]
+def list_failed_batches(log: DrillLog) -> list[BatchResult]:
+    """Return the incident's batches that have a valid result and are not clean."""
+    return [batch for batch in log.valid_affected_batches if not batch.clean]
+
+
+class ImpactSource(Enum):
+    """Where an `ImpactMeter` gets its counts."""
+
+    VIOLATIONS = auto()  # the number of violations itself
+    BUSINESS_UNIT = auto()  # a count in the business unit, derived from the violations
+    METRIC = auto()  # a count in the business unit, measured separately, so that even a clean batch can have one
 
 
 class ImpactMeter(msgspec.Struct, frozen=True):
-    """Counts and describes customer impact, either in a business unit or in violations.
+    """Counts and describes customer impact in one unit.
 
     Attributes:
         singular, plural: The name of the unit, such as "order charged twice".
-        is_business_unit: False if the meter counts violations.
-        is_independent_of_violations: Whether the count comes from a metric.
         work_noun: What descriptions call the service's completed work, such as "requests served".
     """
 
     singular: str = "violation"
     plural: str = "violations"
-    is_business_unit: bool = False
-    is_independent_of_violations: bool = False
+    source: ImpactSource = ImpactSource.VIOLATIONS
     work_noun: str = _DEFAULT_WORK_NOUN
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
         """Return the meter for all valid batches since the start of the incident. See `for_batches`."""
-        return cls.for_batches(log.valid_affected, log.plan.slug, drill)
+        return cls.for_batches(log.valid_affected_batches, log.plan.slug, drill)
 
     @classmethod
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
@@ -78,16 +81,16 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             else "the expected output produced"
         )
         if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
-            is_independent = bool(unit.expression or unit.oracle_metric)
-            return cls(
-                unit.one, unit.many, is_business_unit=True, is_independent_of_violations=is_independent, work_noun=work
-            )
+            source = ImpactSource.METRIC if unit.expression or unit.oracle_metric else ImpactSource.BUSINESS_UNIT
+            return cls(unit.one, unit.many, source, work)
         if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
         return cls(work_noun=work)
 
     def count(self, batches: Iterable[BatchResult]) -> int:
-        return sum((batch.truth.impact or 0) if self.is_business_unit else batch.violations for batch in batches)
+        if self.source is ImpactSource.VIOLATIONS:
+            return sum(batch.violations for batch in batches)
+        return sum(batch.truth.impact or 0 for batch in batches)
 
     def format(self, count: int) -> str:
         return format_count(count, self.singular, self.plural)
@@ -120,10 +123,10 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             return f"passed the correctness checks, with {self.format(count)}"
         # If the count comes from a metric, do not claim "no impact": 0 may mean that the drill was saved by an earlier
         # version of faultline, which did not measure the impact.
-        return "passed the correctness checks" if self.is_independent_of_violations else "no impact"
+        return "passed the correctness checks" if self.source is ImpactSource.METRIC else "no impact"
 
 
-def describe_live_batch(slug: str, drill: DrillSpec, batch: BatchResult) -> str:
-    """Describe a batch for the console of a running drill, where a clean batch is only "clean", even with impact."""
+def describe_batch_for_console(slug: str, drill: DrillSpec, batch: BatchResult) -> str:
+    """Describe a batch while the drill is running. A clean batch is described only as "clean"."""
     meter = ImpactMeter.for_batches([batch], slug, drill)
     return "clean" if batch.clean and not batch.invalid else meter.describe_batch(batch)

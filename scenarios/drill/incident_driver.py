@@ -1,12 +1,11 @@
 """Runs the service during a drill of a catalog incident, such as `stale-lock-holder`, and applies changes to it.
 
-A drill consists of batches. For each batch, the driver starts the service, runs its workload once, and collects the
-oracle's verdict. The first batches are baseline batches, in which the service is healthy. The rest are affected
-batches, in which the incident's failure is present.
+For each batch of the drill, the driver starts the service, runs its workload once, and collects the oracle's verdict.
+The service is healthy in the first (baseline) batches. The incident's failure is present in the remaining (affected)
+ones.
 
-The trainee can change settings and restart processes, and an instructor can inject faults. A change to a setting that
-the spec marks as live applies at once. Any other setting change applies from the next batch. A setting change by the
-trainee is a *mitigation*.
+The trainee can change settings and restart processes, and an instructor can inject faults. A setting change applies
+from the next batch, or at once if the spec marks the setting as live.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from scenarios.catalog import pack_directory
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, ResultCallback
+from scenarios.drill.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, EffectText, ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
@@ -33,6 +32,7 @@ from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.releases import baseline_uses_fixed_variant
+from scenarios.drill.setting_change import SettingChange
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome
 from scenarios.spec.model import IncidentSpec, parse_setting, resolve_settings
@@ -42,8 +42,8 @@ from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFin
 from scenarios.watch.request import RunOptions, RunRequest
 
 
-def parts_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
-    """Return the parts of the spec that a baseline batch leaves out to stay healthy: normally ("faults",)."""
+def spec_sections_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
+    """Return the sections of the spec that a baseline batch leaves out to stay healthy: normally ("faults",)."""
     # Some incidents have no faults and are caused by their settings alone. Their baseline batches run the fixed variant
     # instead, and omit nothing.
     return ("faults",) if spec.faults or not baseline_uses_fixed_variant(spec) else ()
@@ -92,21 +92,21 @@ class IncidentDriver:
         self._pending_injections: dict[int, tuple[str, ResultCallback, str]] = {}  # by request id
 
     def finish(self) -> None:
-        """Do nothing: no operation outlasts its batch."""
+        """Do nothing. Every operation ends with its batch, so none can be unfinished."""
 
     def start(self) -> AbstractAsyncContextManager[None]:
-        """Start nothing: each batch starts its own processes."""
+        """Return an empty context, because each batch starts its own processes."""
         return nullcontext()
 
-    def resume_state(self) -> ResumeState | None:
-        """Return what a resumed drill needs: the time scale, and the healthy values that alerts compare against.
+    def build_resume_state(self) -> ResumeState | None:
+        """Return the time scale and the baseline metrics of the alerts.
 
         Return None if the drill uses external servers: their addresses may hold a password and are never saved.
         """
         return None if self._backends else ResumeState(self._scale, self._monitor.baselines)
 
-    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
-        """Restore the alerts' healthy values and the trainee's mitigations from a checkpoint."""
+    def restore(self, checkpoint: ClaimedCheckpoint) -> None:
+        """Restore the baseline metrics of the alerts and the trainee's setting changes from a checkpoint."""
         self._monitor.baselines = dict(checkpoint.resume_state.alert_baselines)
         self._overrides = dict(
             parse_setting(self._spec, record.action.argument)
@@ -118,9 +118,8 @@ class IncidentDriver:
     def alert_states(self) -> tuple[AlertState, ...]:
         return self._monitor.states
 
-    def observe(self, *, live: bool = False) -> BatchObservation:
-        """Return what the trainee can see of the latest batch. Set `live` while that batch is running."""
-        return self._observer.snapshot(self._now_ns if live else 0)
+    def observe(self, *, is_running: bool = False) -> BatchObservation:
+        return self._observer.snapshot(self._now_ns if is_running else 0)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         return replace(observe_run(Path(batch.run_dir), self._spec), setup_s=batch.began_s)
@@ -132,11 +131,9 @@ class IncidentDriver:
         return self._planned_settings(self._journal.current_batch or self._plan.batches[0]) | self._overrides
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
-        """Return a batch's settings without mitigations. Baseline batches may use the incident's fixed variant."""
+        """Return the settings that a batch has if the trainee changes nothing."""
         fixed = baseline_uses_fixed_variant(self._spec) and not batch.affected
-        released = dict(
-            release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
-        )
+        released = dict(decoy.change.split("=", 1) for decoy in self._plan.decoys if decoy.batch <= batch.number)
         return self._spec.variant_settings("canonical" if fixed else "broken") | released
 
     # ---- batches
@@ -188,7 +185,7 @@ class IncidentDriver:
         detail = self._spec.drill.detail
         if detail is not None and detail.answer == "release":
             # The trainee is asked which release (setting change) caused the incident. Only the plan has that answer.
-            return replace(truth, details=self._plan.trigger_releases)
+            return replace(truth, details=self._plan.trigger_release_ids)
         return truth
 
     def _evidence_files(self, outcome: Outcome) -> tuple[str, ...]:
@@ -206,8 +203,8 @@ class IncidentDriver:
         return next(batch for batch in self._plan.batches if batch.affected)
 
     @property
-    def needs_comparison(self) -> bool:
-        """Whether `unmitigated_violations` needs a rerun, because even the first affected batch was mitigated."""
+    def needs_unmitigated_rerun(self) -> bool:
+        """Whether the first valid affected batch already ran with changes by the trainee."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return False
@@ -218,15 +215,11 @@ class IncidentDriver:
         return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
     async def unmitigated_violations(self) -> int:
-        """Return the number of violations in an affected batch without mitigations.
-
-        The number comes from the first affected batch. If that batch was mitigated, it is rerun with its planned
-        settings.
-        """
+        """Return the violation count of the first affected batch, after a rerun if `needs_unmitigated_rerun`."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return 0
-        if not self.needs_comparison:
+        if not self.needs_unmitigated_rerun:
             return affected[0].violations
         first = self._first_affected_batch
         try:
@@ -239,13 +232,13 @@ class IncidentDriver:
 
     def _build_run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
         assignments = tuple(f"{name}={value}" for name, value in settings.items())
-        omitted = () if batch.affected else parts_omitted_in_baseline(self._spec)
+        omitted = () if batch.affected else spec_sections_omitted_in_baseline(self._spec)
         return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
 
     async def _run_incident(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
         """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
-        self._journal.batch_began_s = time.monotonic()
-        self._monitor.reset()
+        self._journal.batch_began_monotonic_s = time.monotonic()
+        self._monitor.begin_batch()
         self._observer = RunObserver(self._spec)
         self._awaiting_restart.clear()
         session = self._session = await RunSession.open(RunRequest(self._spec.slug, options, str(self._runs)))
@@ -259,8 +252,10 @@ class IncidentDriver:
                         outcome = event.outcome
                     elif monitored:
                         self._handle_run_update(event, is_baseline=baseline)
-            if monitored:
-                self._monitor.finish(is_baseline=baseline)
+            if monitored and baseline:
+                self._monitor.finish_baseline_batch()
+            elif monitored:
+                self._monitor.finish_affected_batch()
         finally:
             self._session = None
             await session.close()
@@ -315,22 +310,22 @@ class IncidentDriver:
 
     # ---- commands
 
-    def change_setting(self, setting: str) -> str:
-        """Apply `NAME=VALUE` and describe when it takes effect. Raise `UsageError` if it conflicts with a setting."""
-        name, _, value = setting.partition("=")
+    def change_setting(self, change: SettingChange) -> EffectText:
+        """Apply a change. Raise `UsageError` if it conflicts with another setting."""
+        name, _, value = change.partition("=")
         # The other settings can change when the incident starts, so check both the first and the last planned batch.
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
             settings = self._planned_settings(batch) | self._overrides | {name: value}
-            self._reject_hidden_conflict(setting, settings)
+            self._reject_hidden_conflict(change, settings)
             resolve_settings(self._spec, "broken", (f"{other}={current}" for other, current in settings.items()))
         self._overrides[name] = value
-        is_live = next(toggle.is_live for toggle in self._spec.settings if toggle.name == name)
+        is_live = next(setting.is_live for setting in self._spec.settings if setting.name == name)
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
         return f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH
 
-    def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
+    def _reject_hidden_conflict(self, change: SettingChange, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `change` conflicts with a setting that the trainee cannot see."""
         # Settings that configure the failure are hidden, so the error message must not name them.
         hidden = {setting.name for setting in self._spec.settings if setting.configures_failure}
@@ -338,7 +333,7 @@ class IncidentDriver:
             if conflict.settings.items() <= settings.items() and hidden & conflict.settings.keys():
                 raise UsageError(f"{change} is not available in this drill; choose another value or setting")
 
-    def restart(self, name: str) -> str:
+    def restart(self, name: str) -> EffectText:
         """Restart a process in the running batch and describe the effect. Raise `UsageError` between batches."""
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
@@ -352,7 +347,7 @@ class IncidentDriver:
             self._session.submit(f"restart {name}")
         return "affects only the current request batch"
 
-    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.
 
         The run's response is passed to `on_result` later.

@@ -1,4 +1,8 @@
-"""An instructor's briefing and commands, shared by `drill --join` and the browser.
+"""The briefing and commands of an instructor, who supervises a drill by giving hints, injecting faults and pausing.
+
+- A *local instructor* is the OS user who runs the drill, attached with `drill --join`.
+- A *team instructor* joins a team drill in a browser and may be remote. A team instructor's commands are limited in
+  number and length, and may inject only commands that start or end a fault.
 
 The briefing reveals the root cause, so only an instructor may receive it before the drill ends.
 """
@@ -20,9 +24,9 @@ INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
     " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
 )
-COMMANDS_MAX: Final = 500  # the most commands that an instructor who is a team member may send in one drill
+COMMANDS_MAX: Final = 500  # the most commands that a team instructor may send in one drill
 _ALIASES: Final = {"pause": "wait", "resume": "go"}
-# A team's instructor may inject any fault that takes a duration, and may also use these commands. Commands that control
+# A team instructor may inject any fault that takes a duration, and may also use these commands. Commands that control
 # the lab itself, such as `keep` and `freeze`, are not allowed.
 _OTHER_INJECTABLE_VERBS: Final = ("drop-response", "hold-response", "arm", "restart", "heal", "undo")
 
@@ -44,17 +48,10 @@ def build_briefing(spec: IncidentSpec) -> list[str]:
 
 
 class Instructor:
-    """One instructor's control of a drill. Call `leave` when the instructor is gone.
-
-    There are two kinds of instructor:
-
-    - A local instructor: the OS user who runs the drill, attached with `drill --join`. `member` is None.
-    - A member of a team drill, who may be remote. That instructor's commands are limited in number and length, and
-      `inject` accepts only faults.
-    """
+    """One instructor's control of a drill. Call `leave` when the instructor is gone."""
 
     def __init__(self, session: DrillSession, member: Member | None = None) -> None:
-        """Raise `NotPermitted` if `member` is not an instructor of the session's team."""
+        """Attach a team instructor, or a local one if `member` is None. Raise `NotPermitted` for any other member."""
         if member is not None and (member.role != Role.INSTRUCTOR or session.team.find(member.name) != member):
             raise NotPermitted(f"{member.name!r} is not an instructor in this drill")
         self._session = session
@@ -66,7 +63,7 @@ class Instructor:
         """Detach this instructor. If the drill is paused and no other instructor remains, resume the drill."""
         self._session.instructors.discard(self)
         if not self._session.instructors:
-            self._session.set_hold(False)
+            self._session.set_paused(False)
 
     def execute(self, text: str, on_result: ResultCallback) -> str:
         """Run a command and return the immediate response. Raise `UsageError` if it is invalid or not permitted.
@@ -95,10 +92,10 @@ class Instructor:
                     raise NotPermitted(f"inject: {rest.split()[0]!r} is not a fault; try pause, crash or latency")
                 return self._session.inject(rest, on_result, self._name)
             case "wait":
-                self._session.set_hold(True, self._name)
+                self._session.set_paused(True, self._name)
                 return "the next request batch is on hold; type 'go' to start it"
             case "go":
-                self._session.set_hold(False)
+                self._session.set_paused(False)
                 return "drill resumed"
         raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
 

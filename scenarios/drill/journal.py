@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.batch_result import BatchResult, describe_batch
-from scenarios.drill.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat
+from scenarios.drill.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.recovery import clean_streak_start_s
@@ -33,7 +33,7 @@ class Journal:
     Attributes:
         current_batch: The batch that is running, or the last one that ran.
         is_batch_running: Whether `current_batch` is running.
-        batch_began_s: When the latest batch started, on the monotonic clock; 0 before the first.
+        batch_began_monotonic_s: When the latest batch started, on the monotonic clock; 0 before the first.
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         paged: Set once the first alert has fired.
     """
@@ -44,7 +44,7 @@ class Journal:
         self.listeners = [listener]
         self.current_batch: Batch | None = None
         self.is_batch_running = False
-        self.batch_began_s = 0.0
+        self.batch_began_monotonic_s = 0.0
         self.batches: list[BatchResult] = []
         self.observations: list[BatchObservation] = []
         self.actions: list[ActionRecord] = []
@@ -74,7 +74,7 @@ class Journal:
     @property
     def batch_offset_s(self) -> float:
         """Seconds from the start of the drill to the start of the latest batch."""
-        return self.batch_began_s - self._began_s
+        return self.batch_began_monotonic_s - self._began_s
 
     @property
     def valid_affected_batches(self) -> list[BatchResult]:
@@ -126,7 +126,7 @@ class Journal:
         is labeled as a page.
         """
         self.alerts.append(replace(alert, at_s=self.now_s()))
-        label = REPEAT_LABEL if is_repeat(self.alerts[-1], self.alerts, self.batches) else "PAGE"
+        label = REPEAT_LABEL if is_repeat_alert(self.alerts[-1], self.alerts, self.batches) else "PAGE"
         self.announce(f"{label}  {alert.name}: {alert.message}")
         self.paged.set()
 

@@ -1,15 +1,7 @@
 """Defines `DrillLog`, the record of a drill from which its score is computed.
 
-In a drill, a trainee is on call for a service that has an incident. The drill runs the service's workload repeatedly,
-and each run is a *batch*. A batch is *clean* if it meets two conditions: it had no correctness violations, and it
-completed enough of its expected work. A typical log reads:
-
-1. Batches 1 and 2 run before the incident starts. These are baseline batches.
-2. The incident starts with batch 3, so this and all later batches are called affected. An alert pages the trainee.
-3. The trainee performs actions, such as pinning a log line to mark it as evidence, or changing a setting.
-4. Batches 6 and 7 are clean again, so the service has recovered.
-
-An *instructor* may supervise the drill. In a *team drill*, several trainees, the *responders*, share one incident.
+The log holds the result of each batch (one run of the service's workload), the alerts, the trainee's actions, and the
+interventions of an instructor, if there was one.
 """
 
 from __future__ import annotations
@@ -24,6 +16,7 @@ from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.batch_result import SERVED_MIN as SERVED_MIN  # MOVED
 from scenarios.drill.batch_result import BatchResult as BatchResult  # MOVED
 from scenarios.drill.plan import Plan
+from scenarios.drill.setting_change import SettingChange
 from scenarios.drill.team import Member
 from scenarios.records.outcome import AlertFired
 
@@ -63,13 +56,11 @@ class Pause(msgspec.Struct, frozen=True):
 
 
 class Rubric(msgspec.Struct, frozen=True):
-    """What the scoring rules need to know about the incident. A change is `SETTING=VALUE`, or `restart=PROCESS`.
+    """What the scoring rules need to know about the incident. The restart of a process is listed as `restart=PROCESS`.
 
     Attributes:
-        ack_target_s: The incident's target time to acknowledge, before `DrillLog.target_multiplier` is applied.
-        recovery_target_s: The incident's target time to recover, also before the multiplier is applied.
-        detail_question: The question that completes the diagnosis, about a fact that only the logs show, such as the
-            affected node. Empty if this drill asks none.
+        ack_target_s, recovery_target_s: The incident's target times, before `DrillLog.target_multiplier` is applied.
+        detail_question: A question that only the logs can answer, such as "Which worker was paused?"; "" for none.
         fixes: The known sets of changes that fix the incident.
         helpful: The changes that are known to reduce the impact, belong to a fix or complete a post-mortem action item.
         harmful: The changes that were measured to increase the impact when made alone.
@@ -79,26 +70,25 @@ class Rubric(msgspec.Struct, frozen=True):
     ack_target_s: float = 0.0
     recovery_target_s: float = 0.0
     detail_question: str = ""
-    fixes: tuple[tuple[str, ...], ...] = ()
-    helpful: tuple[str, ...] = ()
-    harmful: tuple[str, ...] = ()
-    neutral: tuple[str, ...] = ()
+    fixes: tuple[tuple[SettingChange, ...], ...] = ()
+    helpful: tuple[SettingChange, ...] = ()
+    harmful: tuple[SettingChange, ...] = ()
+    neutral: tuple[SettingChange, ...] = ()
 
 
 class DrillLog(msgspec.Struct, frozen=True):
-    """Everything that a drill is scored on.
+    """Everything that a drill is scored on. Times are seconds since the drill started.
 
     Attributes:
         actions: The trainee's actions.
-        alerts: The alerts that fired. Their times count from the start of the drill.
-        unmitigated_violations: The violation count of an affected batch with no mitigation applied.
+        unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
         target_multiplier: The factor by which the target times are scaled for the difficulty level and the time scale.
-        rules: The version of the scoring rules.
-        rubric: The facts about the incident that version 2 of the scoring rules uses.
+        rules_version: The version of the scoring rules.
+        rubric: Used only by version 2 of the scoring rules.
         pauses: The periods that do not count towards any response time.
-        is_basic_script: Whether the actions came from a script instead of a trainee, and that script used none of the
-            following: pins of individual lines, an answer to the detail question, a severity, a status update.
-        team: The participants of a team drill; unset in a solo drill.
+        is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
+            loses no points for omitting the commands that version 2 added.
+        team: The participants, if several people shared the drill.
     """
 
     plan: Plan
@@ -108,10 +98,10 @@ class DrillLog(msgspec.Struct, frozen=True):
     unmitigated_violations: int = msgspec.field(name="untouched")
     target_multiplier: float = msgspec.field(default=1.0, name="pars")
     remarks: tuple[Remark, ...] = ()
-    rules: int = 1
+    rules_version: int = msgspec.field(default=1, name="rules")
     rubric: Rubric = Rubric()
     pauses: tuple[Pause, ...] = ()
-    is_basic_script: bool = msgspec.field(default=False, name="basic_script")
+    is_v1_script: bool = msgspec.field(default=False, name="basic_script")
     team: tuple[Member, ...] | UnsetType = UNSET
 
     @property
@@ -130,7 +120,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         return len(self.responders) > 1
 
     @property
-    def valid_affected(self) -> list[BatchResult]:
+    def valid_affected_batches(self) -> list[BatchResult]:
         """The batches that the incident affected and that have a valid result."""
         return [batch for batch in self.batches if batch.affected and not batch.invalid]
 
@@ -160,8 +150,8 @@ class DrillLog(msgspec.Struct, frozen=True):
         return any(remark.kind == "inject" for remark in self.remarks)
 
 
-def is_repeat(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence[BatchResult]) -> bool:
-    """Return whether the same alert fired earlier in `alerts`, with no clean batch since. A repeat is not a page."""
+def is_repeat_alert(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence[BatchResult]) -> bool:
+    """Return whether the same alert fired earlier in `alerts`, with no clean batch since."""
     earlier = takewhile(lambda other: other is not alert, alerts)
     previous_s = max((other.at_s for other in earlier if other.name == alert.name), default=None)
     if previous_s is None:

@@ -87,7 +87,7 @@ class LogArchive:
             return ()
         log = msgspec.msgpack.decode(self._decompress(batch), type=_EncodedLog)
         clock = BatchObservation(setup_ns=log.setup_ns, setup_s=log.setup_s)
-        return clock.as_entries(batch.number, (_LINE_DECODER.decode(log.lines[index]) for index in indexes))
+        return clock.to_entries(batch.number, (_LINE_DECODER.decode(log.lines[index]) for index in indexes))
 
     def _search_texts(self, batch: BatchResult) -> list[bytes]:
         """Return `ObservedLine.search_text` for each line of a batch. The texts are built on the first search."""
@@ -106,7 +106,7 @@ def archive_logs(session: DrillSession) -> LogArchive:
             archive.add(session.batches[-1], session.observations[-1])
 
     session.listeners.append(add_last_batch)
-    session.read_pinned_lines_with(archive.read)
+    session.set_batch_loader(archive.read)
     return archive
 
 

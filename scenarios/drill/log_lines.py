@@ -1,4 +1,8 @@
-"""TODO."""
+"""The log lines that a drill shows to its trainee, and the text that a search covers.
+
+Each line is rendered from a record in a process's log file. The display may rename the record's event type and fields:
+the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches both forms.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +17,16 @@ Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     """One log line, as displayed.
 
-    The line is rendered from a *record* in a log file, which has an event type and fields. The displayed `text` may
-    rename them, but a search also matches the record's own names, which `kind` and `stored_text` keep.
-
     Attributes:
         file: The log file without its suffix, such as "history/w1".
+        text: The displayed event and fields.
         is_periodic: Whether the line is routine noise, shown only when the trainee filters the log.
         number: The 1-based position of the line in its file.
         service: The component that the process is an instance of; "" if the spec names none.
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
-        kind: The record's event type, such as "lock.lost".
+        kind: The record's event type, such as "lock.lost" or "SUSPECT", or the name of a sampled metric.
         value: The measurement, if the line is a sample of a metric.
-        stored_text: `text` with the record's own field names; "" if no field was renamed.
+        raw_text: `text` with the record's own field names; "" if no field was renamed.
     """
 
     at_ns: int
@@ -35,9 +37,9 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     level: Level = "INFO"
     service: str = ""
     request_id: str = ""
-    kind: str = ""  # in a drill on a lab cluster: a type such as "SUSPECT" or "status", or a sampled metric's name
+    kind: str = ""
     value: float | None = None
-    stored_text: str = ""
+    raw_text: str = ""
 
     @property
     def process(self) -> str:
@@ -56,22 +58,21 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers: the level, origin and message, and the record's own names."""
+        """The lowercase text that a search covers: the whole line as displayed, and its raw form."""
         message = self.message
-        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()
+        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._raw_search_text}".lower()
 
     @property
-    def _stored_names(self) -> str:
-        """The record's own names: `kind` and `stored_text`."""
+    def _raw_search_text(self) -> str:
         # Drill scripts for earlier versions of faultline may search for these names.
-        if not self.stored_text:
+        if not self.raw_text:
             return self.kind
         request = f" req={self.request_id}" if self.request_id else ""
-        return f"{self.kind}\n{self.stored_text}{request}"
+        return f"{self.kind}\n{self.raw_text}{request}"
 
     def mentions(self, phrase: str) -> bool:
-        """Return whether a phrase occurs in the message, `kind` or `stored_text`, ignoring case."""
-        return phrase.lower() in f"{self.message}\n{self._stored_names}".lower()
+        """Return whether a phrase occurs in the message or its raw form, ignoring case."""
+        return phrase.lower() in f"{self.message}\n{self._raw_search_text}".lower()
 
 
 def normalize_phrase(phrase: str) -> str:
@@ -80,7 +81,7 @@ def normalize_phrase(phrase: str) -> str:
 
 
 class LogEntry(msgspec.Struct, frozen=True, gc=False):
-    """An `ObservedLine` with its batch number and its time in seconds since the drill started."""
+    """A line with the number of its batch (workload run) and its time in seconds since the drill started."""
 
     batch: int
     at_s: float

@@ -1,4 +1,4 @@
-"""Value types for what the trainee sees during a drill: log lines, metrics, alerts, processes and changes.
+"""What the trainee can see of the service during a drill: metrics, alerts, processes and changes.
 
 A drill runs the service's workload repeatedly, and each run is a batch. A `BatchObservation` holds what is visible of
 one batch, such as the lines that the process w1 logged and the batch's p99 latency.
@@ -19,14 +19,14 @@ import msgspec
 from scenarios.drill.log_lines import LogEntry, ObservedLine, normalize_phrase
 
 NS = 1_000_000_000  # nanoseconds per second
-# The names of the metrics that every service with clients has.
+# The names of the signals that every service with clients has.
 TRAFFIC = "traffic"
 ERRORS = "errors"
 LATENCY = "p99 latency"
 
 
 class Signal(msgspec.Struct, frozen=True):
-    """A service-level metric of one batch, such as its traffic. None stands for a value that could not be measured.
+    """One of the service's golden signals, such as traffic or latency, in one batch. None means "not measured".
 
     Attributes:
         unit: The suffix of a displayed value, such as " ms".
@@ -112,7 +112,6 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         files: The log files that are not empty.
         setup_ns: When the batch was set up, on the same clock as the log lines.
         setup_s: The same moment, in seconds since the drill started.
-        signals: The service's metrics, such as traffic, errors and latency.
     """
 
     began_ns: int = 0
@@ -126,14 +125,14 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     signals: tuple[Signal, ...] = ()
 
     def signal(self, name: str) -> Signal | None:
-        """Return the metric with this name, if the batch has it."""
+        """Return the signal with this name, if the batch has it."""
         return next((signal for signal in self.signals if signal.name == name), None)
 
     def at_s(self, line: ObservedLine) -> float:
         """Convert a line's timestamp to seconds since the drill started."""
         return self.setup_s + (line.at_ns - self.setup_ns) / NS
 
-    def matching(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
+    def search_lines(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
         """Return the lines that contain `phrase`, ignoring case, optionally of one process.
 
         Without any filter, periodic lines are left out.
@@ -149,10 +148,10 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         """The search text of each line. Scanning this list is several times faster than scanning the lines."""
         return [line.search_text for line in self.lines]
 
-    def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
-        """Search like `matching`, but return `LogEntry` values. `batch` is the number of this batch."""
-        return self.as_entries(batch, self.matching(phrase, process))
+    def search_entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
+        """Search like `search_lines`, but return `LogEntry` values. `batch` is the number of this batch."""
+        return self.to_entries(batch, self.search_lines(phrase, process))
 
-    def as_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
+    def to_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
         """Convert lines of this batch to `LogEntry` values. `batch` is the number of this batch."""
         return tuple([LogEntry(batch, self.at_s(line), line) for line in lines])

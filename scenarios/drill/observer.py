@@ -113,7 +113,7 @@ class RunObserver:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record, self._field_names)}".strip()
-        stored_text = f"{verb} {_format_fields(record, {})}".strip() if self._field_names else text
+        raw_text = f"{verb} {_format_fields(record, {})}".strip() if self._field_names else text
         self._lines.append(
             ObservedLine(
                 record.at_ns,
@@ -125,7 +125,7 @@ class RunObserver:
                 service=self._services.get(record.process, ""),
                 request_id=_request_id(record),
                 kind=record.kind,
-                stored_text="" if stored_text == text else stored_text,
+                raw_text="" if raw_text == text else raw_text,
             )
         )
         self._meter.add(record)

@@ -7,25 +7,25 @@ from collections import Counter
 import msgspec
 
 from scenarios.drill.action_records import ActionRecord
-from scenarios.drill.actions import Verb, command_name
+from scenarios.drill.actions import Verb, to_display_name
 from scenarios.drill.impact_units import format_count
 from scenarios.drill.log import DrillLog
 from scenarios.drill.team import Role
 
 # The singular and plural noun for each command, in the order of a typical response.
 _RESPONDER_NOUNS = {
-    command_name(Verb.ACKNOWLEDGE): ("acknowledgment", "acknowledgments"),
-    command_name(Verb.SEVERITY): ("severity declaration", "severity declarations"),
-    command_name(Verb.UPDATE): ("status update", "status updates"),
-    command_name(Verb.PIN): ("pin", "pins"),
-    command_name(Verb.UNPIN): ("pin removal", "pin removals"),
-    command_name(Verb.HINT): ("hint request", "hint requests"),
-    command_name(Verb.DIAGNOSE): ("diagnosis", "diagnoses"),
-    command_name(Verb.DETAIL): ("detail answer", "detail answers"),
-    command_name(Verb.MITIGATE): ("change", "changes"),
-    command_name(Verb.RESTART): ("restart", "restarts"),
-    command_name(Verb.NOTE): ("summary", "summaries"),
-    command_name(Verb.RESOLVE): ("request to resolve", "requests to resolve"),
+    to_display_name(Verb.ACKNOWLEDGE): ("acknowledgment", "acknowledgments"),
+    to_display_name(Verb.SEVERITY): ("severity declaration", "severity declarations"),
+    to_display_name(Verb.UPDATE): ("status update", "status updates"),
+    to_display_name(Verb.PIN): ("pin", "pins"),
+    to_display_name(Verb.UNPIN): ("pin removal", "pin removals"),
+    to_display_name(Verb.HINT): ("hint request", "hint requests"),
+    to_display_name(Verb.DIAGNOSE): ("diagnosis", "diagnoses"),
+    to_display_name(Verb.DETAIL): ("detail answer", "detail answers"),
+    to_display_name(Verb.MITIGATE): ("change", "changes"),
+    to_display_name(Verb.RESTART): ("restart", "restarts"),
+    to_display_name(Verb.NOTE): ("summary", "summaries"),
+    to_display_name(Verb.RESOLVE): ("request to resolve", "requests to resolve"),
 }
 _INSTRUCTOR_NOUNS = {
     "hint": ("hint", "hints"),
@@ -56,7 +56,7 @@ class Participant(msgspec.Struct, frozen=True):
 
 def list_participants(log: DrillLog) -> list[Participant]:
     """Return the members of a drill's team, ordered by role. A solo drill has none."""
-    commands = [(record.actor, command_name(record.action.verb)) for record in log.actions]
+    commands = [(record.actor, to_display_name(record.action.verb)) for record in log.actions]
     commands += [(remark.actor, remark.kind) for remark in log.remarks]
     commands += [(pause.actor, "pause") for pause in log.pauses]
     return [

@@ -1,17 +1,9 @@
 """Plans an on-call drill. The same incident spec, seed and difficulty level always give the same plan.
 
-A plan has three parts:
+A drill consists of batches, which are runs of the service's workload. For example, batches 1 to 3 are healthy baseline
+batches, and the incident affects every batch from 4 on. The incident never ends by itself.
 
-- Batches: the runs of the service's workload. For example, batches 1 to 3 are healthy baseline batches, and the
-  incident affects every batch from 4 on. The incident never ends by itself.
-- Choices: the candidate root causes from which the trainee picks.
-- Releases: setting changes that the trainee did not make, like deployments by another team.
-
-There are two kinds of release:
-
-- A *trigger release* causes the incident. The incident spec has two sets of settings, its *fixed* and *broken*
-  variants, and this release changes a setting from fixed to broken. An incident that an injected fault causes has none.
-- A *decoy* was measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
+The plan also holds the candidate root causes (see `choices`) and the simulated deployments (see `releases`).
 """
 
 from __future__ import annotations
@@ -24,8 +16,9 @@ import msgspec
 from msgspec.structs import force_setattr, replace
 
 from scenarios.drill.choices import Choice, pick_incident_choices
-from scenarios.drill.releases import Release, list_trigger_settings, plan_decoys
+from scenarios.drill.releases import Decoy, list_trigger_settings, plan_decoys
 from scenarios.drill.releases import are_compatible as are_compatible  # MOVED
+from scenarios.drill.setting_change import SettingChange
 from scenarios.spec.model import IncidentSpec, SettingSpec
 
 
@@ -37,14 +30,14 @@ class Level(msgspec.Struct, frozen=True):
         max_batches: The default maximum number of batches.
         choice_count: The number of candidate root causes.
         target_multiplier: The multiplier for the spec's target times.
-        max_releases: The maximum number of decoys.
+        max_decoys: The maximum number of harmless releases that are added as a distraction.
     """
 
     batch_interval_s: float
     max_batches: int
     choice_count: int
     target_multiplier: float
-    max_releases: int
+    max_decoys: int
 
 
 DETAIL_LEVEL_MIN = 2  # from this level on, the trainee must also name a fact from the logs, such as the affected node
@@ -64,13 +57,10 @@ class Plan(msgspec.Struct, frozen=True):
     """The plan of one drill.
 
     Attributes:
-        choice_texts: The texts of `choices`.
-        root_cause: The text of the true root cause.
-        releases: The decoys only. The other releases are in `trigger_releases`.
-        choices: The candidate root causes, in display order.
-        root_cause_id: The id of the true root cause.
+        choices, choice_texts: The candidate root causes and their texts, in display order.
+        root_cause, root_cause_id: The text and the id of the true root cause.
         former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
-        trigger_releases: The ids of the trigger releases; empty if a fault causes the incident.
+        trigger_release_ids: The ids of the releases that cause the incident; empty if an injected fault causes it.
     """
 
     slug: str
@@ -79,11 +69,11 @@ class Plan(msgspec.Struct, frozen=True):
     batches: tuple[Batch, ...]
     choice_texts: tuple[str, ...] = msgspec.field(name="answers")
     root_cause: str = msgspec.field(name="right")
-    releases: tuple[Release, ...] = ()
+    decoys: tuple[Decoy, ...] = msgspec.field(default=(), name="releases")
     choices: tuple[Choice, ...] = ()
     root_cause_id: str = msgspec.field(default="", name="right_id")
     former_choices: tuple[Choice, ...] = ()
-    trigger_releases: tuple[str, ...] = ()
+    trigger_release_ids: tuple[str, ...] = msgspec.field(default=(), name="trigger_releases")
 
     def __post_init__(self) -> None:
         if not self.choices:  # saved before root causes had ids: the stored text serves as the id
@@ -113,17 +103,17 @@ def plan_incident_drill(
     seed: int,
     level: int,
     batches: int = 0,
-    harmless: Sequence[str] = (),
-    helpful: Sequence[str] = (),
+    harmless: Sequence[SettingChange] = (),
+    helpful: Sequence[SettingChange] = (),
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
     Args:
         others: Other incidents. Their root causes serve as wrong choices if `spec` has too few of its own.
         batches: The maximum number of batches; 0 uses the level's default.
-        harmless: The `SETTING=VALUE` changes that may serve as decoys.
-        helpful: The `SETTING=VALUE` changes that were measured to reduce the impact. They identify the trigger
-            releases.
+        harmless: The changes that may serve as decoys.
+        helpful: The changes that were measured to reduce the impact. A release that one of them rolls back is a
+            trigger.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
@@ -139,9 +129,9 @@ def plan_incident_drill(
         batch_list,
         tuple(choice.text for choice in choices),
         root_cause.text,
-        tuple(plan_decoys(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
+        tuple(plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)),
         choices,
         root_cause.id,
         former_choices,
     )
-    return replace(plan, trigger_releases=tuple(map(plan.release_id, list_trigger_settings(spec, helpful))))
+    return replace(plan, trigger_release_ids=tuple(map(plan.release_id, list_trigger_settings(spec, helpful))))

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import Verb, resolve_alias
+from scenarios.drill.actions import Verb, to_stored_verb
 from scenarios.drill.log_lines import LogEntry
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.overview import describe_component
@@ -64,7 +64,7 @@ _QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOS
 def split_command(text: str) -> tuple[str, str]:
     """Split an interactive line into its verb, with aliases resolved, and its argument."""
     word, _, rest = text.strip().partition(" ")
-    verb = resolve_alias(word)
+    verb = to_stored_verb(word)
     if verb == Verb.SEVERITY and word[-1].isdecimal():  # `sev2` is both the command and its argument
         rest = f"{word} {rest}"
     return (verb, rest.strip()) if rest else (_QUERY_BY_BARE_ACTION.get(verb, verb), "")
@@ -148,9 +148,9 @@ def format_log(batch: ObservedBatch, process: str, phrase: str) -> list[str]:
     if process not in known:
         problem = f"no log for {process!r}{did_you_mean(process, known)}" if process else "log: expected a process name"
         raise UsageError(f"{problem}; choose from {', '.join(sorted(known))}")
-    if entries := observation.entries(batch.number, phrase, process):
+    if entries := observation.search_entries(batch.number, phrase, process):
         return _format_entries(entries, len(entries))
-    if observation.matching(process=process):
+    if observation.search_lines(process=process):
         return [f"  no lines match {phrase!r}"]
     return [f"  {process} logged nothing during the last request batch"]
 

@@ -1,4 +1,7 @@
-"""TODO."""
+"""Decides from the results of a drill's batches (workload runs) whether the service has recovered.
+
+The service has recovered if its last `RECOVERY_BATCHES` batches were clean (see `BatchResult.clean`).
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,7 @@ def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | Non
 
 
 def final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchResult]:
+    """Return the clean batches at the end of the sequence."""
     return [*takewhile(lambda batch: batch.clean, reversed(affected_batches))][::-1]
 
 

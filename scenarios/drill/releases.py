@@ -1,4 +1,9 @@
-"""TODO."""
+"""Plans a drill's releases: setting changes that simulate deployments by other teams.
+
+- A *trigger* causes the incident. It changes a setting from its value in the spec's fixed variant to its value in the
+  broken variant. If an injected fault causes the incident, there is no trigger.
+- A *decoy* was measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
+"""
 
 from __future__ import annotations
 
@@ -8,25 +13,26 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from cluster.core.errors import UsageError
+from scenarios.drill.setting_change import SettingChange, setting_name
 from scenarios.spec.model import IncidentSpec, resolve_settings
 
 _STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
 
 
-class Release(msgspec.Struct, frozen=True):
-    """A setting change (`SETTING=VALUE`) that applies from batch number `batch` onwards."""
+class Decoy(msgspec.Struct, frozen=True):
+    """A harmless release that applies from the batch (workload run) with the number `batch` onwards."""
 
     batch: int
-    setting: str
+    change: SettingChange = msgspec.field(name="setting")
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
-    """Return whether the baseline batches use the fixed variant, so that trigger releases start the incident."""
+    """Return whether the service runs the fixed variant before the incident, so that a trigger starts the incident."""
     return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
 
 
-def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
-    """Return the names of the settings that trigger releases change; empty if a fault causes the incident."""
+def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[SettingChange]) -> list[str]:
+    """Return the names of the settings that the triggers change. `helpful` has the changes that reduce the impact."""
     if not baseline_uses_fixed_variant(spec):
         return []
     released = [setting for setting in spec.settings if setting.fixed != setting.broken]
@@ -36,23 +42,23 @@ def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[st
 
 
 def plan_decoys(
-    spec: IncidentSpec, harmless: Sequence[str], baseline_batch_count: int, count: int, rng: random.Random
-) -> Iterator[Release]:
+    spec: IncidentSpec, harmless: Sequence[SettingChange], baseline_batch_count: int, count: int, rng: random.Random
+) -> Iterator[Decoy]:
     """Yield up to `count` decoys from `harmless`, each for a different setting and no later than the incident."""
     # If a release causes the incident, all decoys start in the same batch as that release.
     first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}
-    for setting in rng.sample(sorted(harmless), len(harmless)):
-        name = setting.partition("=")[0]
-        if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), setting)):
-            chosen[name] = setting
-            yield Release(rng.randint(first, baseline_batch_count + 1), setting)
+    for change in rng.sample(sorted(harmless), len(harmless)):
+        name = setting_name(change)
+        if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), change)):
+            chosen[name] = change
+            yield Decoy(rng.randint(first, baseline_batch_count + 1), change)
 
 
-def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:
+def are_compatible(spec: IncidentSpec, changes: Iterable[SettingChange]) -> bool:
     """Return whether the spec allows these changes to its broken settings at the same time."""
     try:
-        resolve_settings(spec, "broken", settings)
+        resolve_settings(spec, "broken", changes)
     except UsageError:
         return False
     return True

@@ -1,10 +1,6 @@
-"""The graded result of a drill: its points per part, its response times and the reason for each lost point.
+"""The graded result of a drill: its points, its response times and the reason for each lost point.
 
-Terms:
-- "Rules 1" and "rules 2" are the versions of the scoring rules (see `scenarios.drill.rules`).
-- A batch is one run of the service's workload. It is preventable if it started after the time that the rules allow the
-  trainee to respond.
-- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
+The 100 points are divided into *parts*, such as diagnosis and recovery. `scenarios.drill.rules` awards them.
 """
 
 from __future__ import annotations
@@ -22,7 +18,7 @@ DIAGNOSIS_PART = "diagnosis"
 EVIDENCE_PART = "evidence"
 ACK_PART = "taken"
 COMMUNICATION_PART = "communication"
-# The points per part under rules 1. `Score.max_points` has those of a particular drill.
+# The points per part under version 1 of the scoring rules. `Score.max_points` has those of a particular drill.
 MAX_POINTS = {IMPACT_PART: 45, RECOVERY_PART: 25, DIAGNOSIS_PART: 15, EVIDENCE_PART: 10, ACK_PART: 5}
 PART_NAMES = {
     IMPACT_PART: "impact",
@@ -57,30 +53,30 @@ class ResponseTimes(msgspec.Struct, frozen=True):
 
 
 class CustomerImpact(msgspec.Struct, frozen=True):
-    """The customer impact of a drill.
+    """The customer impact of a drill, measured per batch (one run of the service's workload).
 
     Attributes:
         violations: The total number of violations.
-        unmitigated_violations: The violations of one unmitigated batch.
-        preventable_share: The mean impact of the preventable batches, relative to an unmitigated batch. Under rules 2,
-            the last batch is used instead if no batch was preventable and the service did not recover.
+        unmitigated_violations: The violations of one batch without any mitigation.
+        late_relative_impact: The mean impact of the batches that started after the target time, where 1 is the impact
+            of an unmitigated batch.
     """
 
     violations: int = msgspec.field(name="count")
     unmitigated_violations: int = msgspec.field(name="untouched")
-    preventable_share: float = msgspec.field(name="share")
+    late_relative_impact: float = msgspec.field(name="share")
 
 
 class Reason(StrEnum):
     """Why points were lost."""
 
-    CONTINUED_IMPACT = "continued_impact"
-    ONGOING_IMPACT = "ongoing_impact"
+    LATE_IMPACT = "continued_impact"  # customers were still affected after the target time to mitigate
+    UNRECOVERED_IMPACT = "ongoing_impact"  # customers were still affected when the drill ended
     NOT_RECOVERED = "not_recovered"
     LATE_RECOVERY = "late_recovery"
     NO_DIAGNOSIS = "no_diagnosis"
     WRONG_DIAGNOSIS = "wrong_diagnosis"
-    UNSUPPORTED_DIAGNOSIS = "unsupported_diagnosis"
+    UNSUPPORTED_DIAGNOSIS = "unsupported_diagnosis"  # the root cause is correct, but no evidence supports it
     NO_DETAIL = "no_detail"
     WRONG_DETAIL = "wrong_detail"
     NO_EVIDENCE = "no_evidence"
@@ -91,7 +87,7 @@ class Reason(StrEnum):
     LATE_SEVERITY = "late_severity"
     NO_UPDATE = "no_update"
     LATE_UPDATE = "late_update"
-    UNEXPLAINED_FIX = "unexplained_fix"
+    UNEXPLAINED_FIX = "unexplained_fix"  # the service was fixed, but the diagnosis shows no understanding of why
     NEEDLESS_CHANGE = "needless_change"
     HARMFUL_CHANGE = "harmful_change"
     NEEDLESS_RESTART = "needless_restart"
@@ -107,7 +103,7 @@ class Deduction(msgspec.Struct, frozen=True):
     Attributes:
         points: A positive number.
         text: The reason as a phrase for display, such as "needless change: ttl_ms=2000". May quote the trainee.
-        part: The part of the score that lacks these points; empty for a penalty, which is subtracted from the total.
+        part: The part from which the points are deducted. Empty for a *penalty*, which is deducted from the total.
         action: The index in `DrillLog.actions` of the action concerned, if there is one.
     """
 
@@ -119,14 +115,14 @@ class Deduction(msgspec.Struct, frozen=True):
 
 
 class Assessment(StrEnum):
-    """How a setting change, restart or repair was assessed. Only the last three cost points."""
+    """How the score classifies a change to the service. Only the last three cost points."""
 
     HELPFUL = "helpful"  # part of a fix, or a stopgap that reduced the impact
-    ROLLBACK = "rollback"
+    ROLLBACK = "rollback"  # undid a release, or one of the trainee's own changes
     REPEATED = "repeated"  # the setting already had this value, or the same change was assessed before
-    NEEDLESS = "needless"
-    HARMFUL = "harmful"
-    WRONG_REPAIR = "wrong_repair"
+    NEEDLESS = "needless"  # had no effect on the incident
+    HARMFUL = "harmful"  # increased the impact
+    WRONG_REPAIR = "wrong_repair"  # the lab drill's `repair` operation, run with a wrong diagnosis
 
 
 class AssessedChange(msgspec.Struct, frozen=True):
@@ -148,14 +144,15 @@ class Score(msgspec.Struct, frozen=True):
     """The graded result of a drill.
 
     Attributes:
-        parts: The points earned in each part of the score. `max_points` has the points available.
+        parts: The points earned in each part. `max_points` has the points available.
         diagnosis: The text of the root cause that the trainee chose last; empty if there is none.
         unscored_reason: Why the score is not valid; empty if it is.
         hints: The number of requested hints; each deducts `HINT_COST` from the total.
-        deductions: Every lost point, under rules 2. The total is 100 minus their sum, rounded, and at least 0.
-        detail: The trainee's last answer to the detail question.
-        is_detail_correct: None if the drill did not score a detail.
-        correct_details: The accepted answers to the detail question.
+        deductions: Every lost point; empty under version 1 of the scoring rules. The total is 100 minus their sum,
+            rounded, and at least 0.
+        detail: The trainee's last answer to the detail question, such as "w1" for "Which worker was paused?".
+        is_detail_correct: None if that question was not scored.
+        correct_details: The accepted answers to that question.
         incomparable_reason: Why the score cannot be compared with those of other trainees; empty if it can.
     """
 

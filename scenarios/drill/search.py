@@ -33,8 +33,8 @@ class SearchResult(msgspec.Struct, frozen=True):
 
     def with_batch(self, batch_number: int, observation: BatchObservation) -> SearchResult:
         """Return the result with the matches of one more batch, or of a retry of the latest batch."""
-        lines = observation.matching(self.phrase)
-        return self.with_matches(batch_number, observation.as_entries(batch_number, lines[-MATCHES_MAX:]), len(lines))
+        lines = observation.search_lines(self.phrase)
+        return self.with_matches(batch_number, observation.to_entries(batch_number, lines[-MATCHES_MAX:]), len(lines))
 
     def with_matches(self, batch_number: int, newest_matches: Sequence[LogEntry], match_count: int) -> SearchResult:
         """Extend the result like `with_batch`, with matches that the caller has already found.

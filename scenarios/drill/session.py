@@ -7,9 +7,6 @@ actions, such as `mitigate fencing on`, from a user interface or a script. It de
 - A `Driver` runs the service.
 - A `Console` performs the trainee's actions.
 - A `Journal` records what happened.
-
-Scoring needs the impact of a batch without any mitigation. If the trainee changed a setting too early for that, the
-session runs one extra comparison batch at the end.
 """
 
 from __future__ import annotations
@@ -24,22 +21,21 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.action_records import ActionRecord, current_pins, last_action
-from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, command_name, is_basic_script
+from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, is_v1_script, to_display_name
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.changes import list_changes
-from scenarios.drill.console import COMPARISON_NOTICE, Console
+from scenarios.drill.console import RERUN_NOTICE, Console
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
+from scenarios.drill.host_load import LoadProbes, LoadSamples
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.log import DrillLog, Remark, Rubric
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.scoring import CURRENT_RULES
+from scenarios.drill.scoring import CURRENT_RULES_VERSION
 from scenarios.drill.team import Member, Team
 from scenarios.records.outcome import AlertFired
 
-LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
-BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
 MEMBER_ACTIONS_MAX = 500  # per responder in a team drill
 
 
@@ -49,11 +45,8 @@ class DrillSession:
     Attributes:
         interactive: Whether a trainee is present, whose `resolve` command the drill waits for. Otherwise the drill also
             ends once the service has recovered and the script has finished.
-        required_scale: Returns the factor by which durations must be stretched at the host's present load. May block
-            briefly.
-        core_share: Returns the share of a core that a CPU-bound process gets at present. May block briefly.
-        is_measured_fix: Returns whether the given settings are known to fix the incident on an idle host.
-        is_comparing: Whether the comparison batch has started.
+        is_measured_fix: A function that tells whether the given settings fix the incident on an idle host.
+        is_rerunning_unmitigated: Whether the extra batch of `needs_unmitigated_rerun` has started.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -75,14 +68,13 @@ class DrillSession:
         self._driver = driver
         self._console = console
         self._rubric = rubric
-        self._rules = CURRENT_RULES
-        self._may_start_batch = asyncio.Event()  # cleared while an instructor holds the next batch
+        self._rules_version = CURRENT_RULES_VERSION
+        self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
         self._may_start_batch.set()
         self.interactive = False
-        self.required_scale: Callable[[], float] = lambda: 1.0
-        self.core_share: Callable[[], float] = lambda: 1.0
+        self.load_probes = LoadProbes()
         self.is_measured_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
-        self.is_comparing = False
+        self.is_rerunning_unmitigated = False
         self.team = Team()
         self.instructors: set[object] = set()
         self._has_ended = False
@@ -100,25 +92,25 @@ class DrillSession:
                     self._has_ended = True
                     script_task.cancel()
             self._driver.finish()
-            if self._driver.needs_comparison:
-                self.is_comparing = True
-                self._journal.announce(f"drill finished; {COMPARISON_NOTICE}")
+            if self._driver.needs_unmitigated_rerun:
+                self.is_rerunning_unmitigated = True
+                self._journal.announce(f"drill finished; {RERUN_NOTICE}")
             return self.log(await self._driver.unmitigated_violations())
 
-    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
+    def restore(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore an interrupted drill. The batch that was running at the interruption will run again."""
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
-        self._rules = checkpoint.log.rules
+        self._rules_version = checkpoint.log.rules_version
         self._rubric = checkpoint.log.rubric
         if checkpoint.log.members:
             self.team = Team(checkpoint.log.members)
-        self._console.resume()
-        self._driver.resume(checkpoint)
+        self._console.restore_from_journal()
+        self._driver.restore(checkpoint)
 
-    def resume_state(self) -> ResumeState | None:
+    def build_resume_state(self) -> ResumeState | None:
         """Return the state, besides the log, that is needed to resume the drill; None if it cannot be resumed."""
-        return self._driver.resume_state() if self.interactive else None
+        return self._driver.build_resume_state() if self.interactive else None
 
     def log(self, unmitigated_violations: int | None = None) -> DrillLog:
         """Return the log so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
@@ -133,10 +125,10 @@ class DrillSession:
             unmitigated_violations,
             LEVELS[self._plan.level].target_multiplier * self._scale,
             tuple(journal.remarks),
-            self._rules,
+            self._rules_version,
             self._rubric,
             journal.pauses,
-            not self.interactive and is_basic_script(self._script),
+            not self.interactive and is_v1_script(self._script),
             self.team.members or UNSET,
         )
 
@@ -171,7 +163,7 @@ class DrillSession:
     async def _wait_for_next_batch(self, until_s: float) -> None:
         """Sleep until the next batch is due or the trainee resolves the incident."""
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._console.resolved_while_idle.wait(), max(0.0, until_s - time.monotonic()))
+            await asyncio.wait_for(self._console.resolved_event.wait(), max(0.0, until_s - time.monotonic()))
 
     async def _run_batch(self, batch: Batch) -> None:
         """Run a batch, and retry it once if it has no valid result and the incident is still open."""
@@ -185,31 +177,19 @@ class DrillSession:
 
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         """Run a batch while sampling the load on the host. Mark the result invalid if the host was overloaded."""
-        samples: list[float] = []
-        core_shares: list[float] = []
+        samples = LoadSamples()
         has_fix = batch.affected and self.is_measured_fix(self._driver.settings)
         interventions = self._count_interventions()
-
-        async def sample() -> None:
-            while True:
-                await asyncio.sleep(LOAD_SAMPLE_INTERVAL_S)
-                samples.append(await asyncio.to_thread(self.required_scale))
-                if has_fix:
-                    core_shares.append(await asyncio.to_thread(self.core_share))
-
         async with asyncio.TaskGroup() as tasks:
-            sampler = tasks.create_task(sample())
+            sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=has_fix))
             try:
                 result = await self._driver.run_batch(batch)
             finally:
                 sampler.cancel()
-        # The host was overloaded if, in most samples, the load was high enough to delay timers.
-        overloaded = sum(scale > max(1.0, self._scale) for scale in samples)
-        # If an undisturbed batch failed despite a known fix while the host was busy in most samples, the service may
-        # have lacked CPU time. That counts as overload too.
-        was_busy = 2 * sum(share < BUSY_CORE_SHARE for share in core_shares) > len(core_shares)
-        was_starved = was_busy and not result.clean and self._count_interventions() == interventions
-        return replace(result, host_overloaded=was_starved or 2 * overloaded > len(samples))
+        # If an undisturbed batch failed despite a known fix while the host was busy, the service may have lacked CPU
+        # time. That counts as overload too.
+        was_starved = samples.was_cpu_busy() and not result.clean and self._count_interventions() == interventions
+        return replace(result, host_overloaded=was_starved or samples.were_timers_delayed(self._scale))
 
     def _count_interventions(self) -> int:
         """Count the restarts, immediate setting changes and injected faults, each of which can disturb a batch."""
@@ -234,8 +214,8 @@ class DrillSession:
 
     def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
         """Raise `UsageError` if a team member's action comes too late or exceeds a resource limit."""
-        command = command_name(action.verb)
-        if self._has_ended and action.verb != Verb.NOTE:  # the summary is written while the comparison batch runs
+        command = to_display_name(action.verb)
+        if self._has_ended and action.verb != Verb.NOTE:  # the summary is written during the unmitigated rerun
             raise UsageError(f"{command}: the drill has ended")
         if action.verb == Verb.NOTE and (length := len(action.argument)) > TEXT_CHARS_MAX:
             raise UsageError(f"{command}: the text has {length:,} characters; shorten it to {TEXT_CHARS_MAX}")
@@ -253,13 +233,13 @@ class DrillSession:
         """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
         return self._driver.inject(line, on_result, actor)
 
-    def set_hold(self, hold: bool, actor: str = "") -> None:
+    def set_paused(self, paused: bool, actor: str = "") -> None:
         """Pause (True) or resume (False) the drill on behalf of the instructor `actor`.
 
         No batch starts during a pause, and the pause does not count towards the trainee's response times.
         """
-        self._journal.set_paused(hold, actor)
-        if hold:
+        self._journal.set_paused(paused, actor)
+        if paused:
             self._may_start_batch.clear()
         else:
             self._may_start_batch.set()
@@ -268,7 +248,7 @@ class DrillSession:
 
     @property
     def listeners(self) -> list[Listener]:
-        """The callbacks that receive each announcement. Callers may add and remove entries."""
+        """The callbacks that receive a line of text for each event. Callers may add and remove entries."""
         return self._journal.listeners
 
     @property
@@ -312,8 +292,8 @@ class DrillSession:
         return int(record.action.argument) if record is not None else None
 
     @property
-    def updates(self) -> list[ActionRecord]:
-        """The status updates, oldest first."""
+    def status_updates(self) -> list[ActionRecord]:
+        """The trainee's status updates, oldest first."""
         return [record for record in self.actions if record.action.verb == Verb.UPDATE]
 
     @property
@@ -322,7 +302,7 @@ class DrillSession:
         return self._rubric.detail_question
 
     @property
-    def detail(self) -> str:
+    def detail_answer(self) -> str:
         """The trainee's last answer to `detail_question`, or ""."""
         record = last_action(self.actions, Verb.DETAIL)
         return record.action.argument if record is not None else ""
@@ -333,9 +313,9 @@ class DrillSession:
         return self._journal.current_batch
 
     @property
-    def batch_began_s(self) -> float:
-        """When the latest batch started, on the monotonic clock."""
-        return self._journal.batch_began_s
+    def batch_began_monotonic_s(self) -> float:
+        """When the latest batch started."""
+        return self._journal.batch_began_monotonic_s
 
     @property
     def observations(self) -> list[BatchObservation]:
@@ -347,15 +327,15 @@ class DrillSession:
         """The logs and metrics of the running batch so far, as the trainee sees them; None between batches."""
         if not self._journal.is_batch_running:
             return None
-        return replace(self._driver.observe(live=True), setup_s=self._journal.batch_offset_s)
+        return replace(self._driver.observe(is_running=True), setup_s=self._journal.batch_offset_s)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
         return self._driver.load_observation(batch)
 
-    def read_pinned_lines_with(self, read_batch: Callable[[BatchResult], BatchObservation]) -> None:
-        """Make the `pin` command load older batches with `read_batch`, instead of reading their files."""
-        self._console.read_batch = read_batch
+    def set_batch_loader(self, load_batch: Callable[[BatchResult], BatchObservation]) -> None:
+        """Make the `pin` command load older batches with `load_batch`, such as a cache, instead of from their files."""
+        self._console.load_batch = load_batch
 
     @property
     def log_files(self) -> tuple[str, ...]:
@@ -382,21 +362,21 @@ class DrillSession:
         """The changes to the service so far, by the trainee and by releases (simulated deployments by other teams)."""
         journal = self._journal
         running = None
-        if journal.is_batch_running and journal.batch_began_s:
+        if journal.is_batch_running and journal.batch_began_monotonic_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
         return list_changes(journal.batches, journal.actions, running)
 
     @property
     def is_held(self) -> bool:
-        """Whether an instructor has paused the drill (see `set_hold`)."""
+        """Whether an instructor has paused the drill."""
         return not self._may_start_batch.is_set()
 
     @property
-    def resolve_requested(self) -> bool:
+    def has_accepted_resolve(self) -> bool:
         """Whether the trainee's last `resolve` was accepted, which requires that the batch before it was healthy."""
-        return self._console.resolve_requested
+        return self._console.has_accepted_resolve
 
     @property
-    def needs_comparison(self) -> bool:
-        """Whether a comparison batch will run at the end."""
-        return self._driver.needs_comparison
+    def needs_unmitigated_rerun(self) -> bool:
+        """Whether an extra batch will run at the end, because no batch so far shows the impact without mitigations."""
+        return self._driver.needs_unmitigated_rerun

@@ -18,7 +18,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import Verb, command_name
+from scenarios.drill.actions import Verb, to_display_name
 
 NAME_CHARS_MAX: Final = 24
 RESPONDERS_MAX: Final = 8  # including the commander
@@ -129,7 +129,7 @@ class Team:
 
         A responder must belong to the team. Observers and instructors need not, since they can only read the status.
         """
-        command = command_name(verb)
+        command = to_display_name(verb)
         if member.is_responder and self.find(member.name) != member:
             raise NotPermitted(f"{command}: {member.name!r} is not a {member.role} in this drill")
         if member.may_perform(verb):

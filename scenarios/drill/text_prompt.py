@@ -89,7 +89,7 @@ class TextPrompt:
         result = session.perform(action) if self._member is None else session.perform_as(self._member, action)
         if len(session.actions) == recorded_count:  # `status` and a repeated `ack` are not announced
             return [f"  {result}"]
-        if action.verb == Verb.DIAGNOSE and not session.detail:
+        if action.verb == Verb.DIAGNOSE and not session.detail_answer:
             return self._format_detail_question()
         next_verb, suggestion = _NEXT_STEPS.get(action.verb, (action.verb, ""))
         if self._member is not None and not self._member.may_perform(next_verb):

@@ -1,17 +1,10 @@
-"""Works out the correct answers for one batch of a drill, that is, for one finished run of the service's workload.
+"""Works out the correct answers (the `GroundTruth`) for one finished run of a drill's workload.
 
 The incident spec describes the answers in general terms, such as "the lines around the fault" or "the process that was
-paused". This module evaluates these descriptions against the run's logs and the violations that its oracle found. The
-result is a `GroundTruth` with:
+paused". This module evaluates those descriptions against the run's logs and the violations that its oracle found. Each
+violation names its *subjects*, such as an order ID, and *cites* the log lines that prove it.
 
-- Evidence: the log lines that show the root cause or the impact.
-- Details: the correct answers to a follow-up question, such as "w1" for the affected node.
-- Impact: the customer impact in the incident's own unit, such as orders charged twice.
-
-The type `Evidence` is not evidence in this sense: it is one violation. A violation names its *subjects*, such as an
-order ID, and *cites* the log lines that prove it.
-
-Invariant: only log lines that the trainee can see count as evidence, or are used to find a detail.
+Invariant: only log lines that the trainee can see count as evidence, or are used to find an answer.
 """
 
 from __future__ import annotations
@@ -24,7 +17,8 @@ from scenarios.catalog import load_incident
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, distinct_examples
 from scenarios.drill.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
 from scenarios.drill.observer import observe_run
-from scenarios.records import Evidence, Records, RecordsDamaged
+from scenarios.records import Evidence as Violation
+from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import Outcome
 from scenarios.spec.alerts import parse_conditioned_source, parse_terms
 from scenarios.spec.backends import server_names
@@ -33,7 +27,7 @@ from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import field, format_value
 from scenarios.verdict.metrics import SourceRecord, evaluate_metric, matches_source, read_record
 
-LineId = tuple[str, int]  # a log file such as "ledger/payd", and a line number
+LinePosition = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 
 
 def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
@@ -64,7 +58,7 @@ class TruthResolver:
         self._faulted = {name for period in self._periods if period.fault.do != "delay" for name in period.processes}
         self._cited = set(_parse_citations(self._violations)) & self._lines.keys()
 
-    def _read_visible_lines(self) -> dict[LineId, SourceRecord]:
+    def _read_visible_lines(self) -> dict[LinePosition, SourceRecord]:
         """Return the record of each visible log line, in time order."""
         files = {file: self._records.process_records(*file.split("/")) for file in self._observation.files}
         lines = {}
@@ -73,7 +67,7 @@ class TruthResolver:
             lines[line.file, line.number] = read_record(folder, process, files[line.file][line.number - 1].data)
         return lines
 
-    def _read_all_violations(self) -> tuple[Evidence, ...]:
+    def _read_all_violations(self) -> tuple[Violation, ...]:
         """Return every violation. Run the oracle again if the `Outcome` holds only a truncated list."""
         violations = self._outcome.violations
         if violations.count == len(violations.evidence):
@@ -81,6 +75,7 @@ class TruthResolver:
         return load_incident(self._spec.slug).oracle.judge(self._records, self._records.params()).violations
 
     def resolve(self) -> GroundTruth:
+        """Return the run's evidence lines, the answers to the spec's detail question, and the customer impact."""
         drill = self._spec.drill
         if not self._violations and not self._periods:  # a healthy run shows nothing about the incident
             return GroundTruth(impact=None if drill.impact is None else self._count_impact(drill.impact))
@@ -92,7 +87,7 @@ class TruthResolver:
             evidence.update(self._find_default_evidence())
         return GroundTruth(
             evidence=_group_by_file(evidence),
-            details=() if drill.detail is None else self._add_raft_names(self._find_details(drill.detail)),
+            details=() if drill.detail is None else self._add_raft_node_ids(self._answer_detail_question(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
             examples=distinct_examples(
@@ -102,7 +97,7 @@ class TruthResolver:
 
     # ---- evidence
 
-    def select_evidence(self, rule: EvidenceRule) -> list[LineId]:
+    def select_evidence(self, rule: EvidenceRule) -> list[LinePosition]:
         """Return the log lines that one evidence rule of the spec selects."""
         if rule.gap == FAULTED:
             return list(self._find_lines_around_faults())
@@ -110,7 +105,7 @@ class TruthResolver:
             return list(self._find_lines_around_longest_gap(rule.gap))
         return self._select_lines(rule)
 
-    def _choose_example(self, rule: EvidenceRule, lines: list[LineId]) -> EvidenceExample:
+    def _choose_example(self, rule: EvidenceRule, lines: list[LinePosition]) -> EvidenceExample:
         """Pick one of the lines that an evidence rule selected, normally the first, to show as an example."""
         if not rule.gap or len(lines) == 1:
             return EvidenceExample(*lines[0], rule.shows)
@@ -119,7 +114,7 @@ class TruthResolver:
         _, (_, after_gap) = max(pairwise(timed), key=lambda pair: pair[1][0] - pair[0][0])
         return EvidenceExample(*after_gap, rule.shows)
 
-    def _find_default_evidence(self) -> Iterator[LineId]:
+    def _find_default_evidence(self) -> Iterator[LinePosition]:
         """Yield the evidence for a spec without evidence rules: the lines around faults, and those about violations."""
         drill = self._spec.drill
         yield from self._find_lines_around_faults()
@@ -139,22 +134,22 @@ class TruthResolver:
         fields = record.line | (payload if isinstance(payload, dict) else {})
         return any(isinstance(value, str) and value in self._subjects for value in fields.values())
 
-    def _find_lines_around_faults(self) -> Iterator[LineId]:
+    def _find_lines_around_faults(self) -> Iterator[LinePosition]:
         for period in self._periods:
             if period.fault.do in INTERRUPTING_FAULTS:
                 for process in period.processes:
                     yield from self._find_lines_around(process, period.from_ns)
 
-    def _find_lines_around_longest_gap(self, process: str) -> Iterator[LineId]:
+    def _find_lines_around_longest_gap(self, process: str) -> Iterator[LinePosition]:
         times = [record.at_ns for record in self._lines.values() if record.process == process]
         if len(times) > 1:
             gap_began_ns, _ = max(pairwise(times), key=lambda gap: gap[1] - gap[0])
             yield from self._find_lines_around(process, gap_began_ns)
 
-    def _find_lines_around(self, process: str, at_ns: int) -> Iterator[LineId]:
+    def _find_lines_around(self, process: str, at_ns: int) -> Iterator[LinePosition]:
         """Yield the last line up to `at_ns` and the first line after it, for each log file of a process."""
-        before: dict[str, LineId] = {}
-        after: dict[str, LineId] = {}
+        before: dict[str, LinePosition] = {}
+        after: dict[str, LinePosition] = {}
         for line, record in self._lines.items():
             if record.process != process:
                 continue
@@ -167,10 +162,10 @@ class TruthResolver:
 
     # ---- record selection
 
-    def _select_lines(self, selection: RecordSelection) -> list[LineId]:
+    def _select_lines(self, selection: RecordSelection) -> list[LinePosition]:
         """Return, in time order, the lines that a `selection` from the spec describes."""
         source = parse_conditioned_source(selection.source)
-        groups: dict[str, list[LineId]] = {}
+        groups: dict[str, list[LinePosition]] = {}
         for line, record in self._lines.items():
             if matches_source(source, record) and self._passes_filters(selection, line):
                 groups.setdefault(format_value(_field_values(record, selection.per)), []).append(line)
@@ -179,7 +174,7 @@ class TruthResolver:
         }
         return [line for line in self._lines if line in kept]
 
-    def _passes_filters(self, selection: RecordSelection, line: LineId) -> bool:
+    def _passes_filters(self, selection: RecordSelection, line: LinePosition) -> bool:
         record = self._lines[line]
         if selection.violating and self._subjects.isdisjoint(_field_values(record, selection.violating)):
             return False
@@ -200,16 +195,18 @@ class TruthResolver:
 
     # ---- detail and impact
 
-    def _find_details(self, detail: DetailQuestion) -> Iterable[str]:
-        """Return the correct answers to the follow-up question `detail`."""
-        if detail.source:
+    def _answer_detail_question(self, question: DetailQuestion) -> Iterable[str]:
+        """Return the correct answers to a question such as "Which worker was paused?"."""
+        if question.source:
             return (
-                value for line in self._select_lines(detail) for value in _field_values(self._lines[line], detail.field)
+                value
+                for line in self._select_lines(question)
+                for value in _field_values(self._lines[line], question.field)
             )
-        match detail.answer:
+        match question.answer:
             case "subject":
                 return (
-                    violation.subjects[0] for violation in self._violations_for_rule(detail.rule) if violation.subjects
+                    violation.subjects[0] for violation in self._violations_of_kind(question.rule) if violation.subjects
                 )
             case "faulted":
                 return sorted(self._faulted)
@@ -217,20 +214,20 @@ class TruthResolver:
                 return (link for period in self._periods for link in period.links)
         return ()  # the drill's plan has the release ids
 
-    def _add_raft_names(self, details: Iterable[str]) -> tuple[str, ...]:
-        """Return the distinct details, with both names of each Raft server, such as "kv4" and "n4"."""
-        # Peers and clients use the node ID in their logs, so the trainee may answer with it.
+    def _add_raft_node_ids(self, answers: Iterable[str]) -> tuple[str, ...]:
+        """Return the distinct answers. For an etcd server such as "kv4", also accept its Raft node ID, "n4"."""
+        # The process list shows "kv4", but peers and clients log "n4". The trainee may answer with either.
         raft_names = {
             server: f"n{number}"
             for name, backend in self._spec.backends.items()
             if backend.kind == "etcd"
             for number, server in enumerate(server_names(name, backend), 1)
         }
-        return tuple(dict.fromkeys(name for detail in details for name in (detail, raft_names.get(detail, detail))))
+        return tuple(dict.fromkeys(name for answer in answers for name in (answer, raft_names.get(answer, answer))))
 
-    def _violations_for_rule(self, rule: str) -> list[Evidence]:
-        """Return the violations of the oracle's rule named `rule` (not an evidence rule), or all if `rule` is empty."""
-        return [violation for violation in self._violations if rule in ("", violation.rule)]
+    def _violations_of_kind(self, kind: str) -> list[Violation]:
+        """Return the violations of one kind, or all of them if `kind` is empty."""
+        return [violation for violation in self._violations if kind in ("", violation.rule)]
 
     def _count_impact(self, unit: ImpactUnit) -> int | None:
         """Count the run's customer impact in `unit`. Return None if the count is unknown."""
@@ -242,13 +239,13 @@ class TruthResolver:
             if value is None:
                 return None if self._violations else 0
             return round(value)
-        violations = self._violations_for_rule(unit.rule)
+        violations = self._violations_of_kind(unit.rule)
         if unit.distinct:
             return len({(violation.subjects or (violation.text,))[0] for violation in violations})
         return len(violations)
 
 
-def _parse_citations(violations: Iterable[Evidence]) -> Iterator[LineId]:
+def _parse_citations(violations: Iterable[Violation]) -> Iterator[LinePosition]:
     """Yield the log lines that the violations cite."""
     for violation in violations:
         for location in violation.records:
@@ -265,13 +262,13 @@ def _field_values(record: SourceRecord, name: str) -> list[str]:
     return [format_value(item) for item in (value if isinstance(value, list) else [value])]
 
 
-def _keep_first_and_last(lines: list[LineId], first_count: int, last_count: int) -> list[LineId]:
+def _keep_first_and_last(lines: list[LinePosition], first_count: int, last_count: int) -> list[LinePosition]:
     if not first_count and not last_count:
         return lines
     return lines[:first_count] + (lines[-last_count:] if last_count else [])
 
 
-def _group_by_file(lines: Iterable[LineId]) -> dict[str, tuple[int, ...]]:
+def _group_by_file(lines: Iterable[LinePosition]) -> dict[str, tuple[int, ...]]:
     numbers: dict[str, list[int]] = {}
     for file, number in sorted(lines):
         numbers.setdefault(file, []).append(number)

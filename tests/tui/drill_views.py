@@ -69,8 +69,8 @@ SETTINGS = tuple(
 PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
 FIRING = AlertState(PAGED.name, is_firing=True, message=PAGED.message)
 # Two lines that show the root cause, and one that does not.
-LOST_LOCKS = seen("broken").entries(3, "lock lost")[:2]
-UNRELATED = seen("broken").entries(3, "all locks acquired")[0]
+LOST_LOCKS = seen("broken").search_entries(3, "lock lost")[:2]
+UNRELATED = seen("broken").search_entries(3, "all locks acquired")[0]
 PINS = {entry.reference: entry.line.text for entry in (*LOST_LOCKS, UNRELATED)}
 STARTING = DrillView(
     service=describe_service(CARD.drill.service, [seen("broken")]),
@@ -106,7 +106,7 @@ RECOVERED = replace(
     recovered=True,
     alerts=(replace(FIRING, is_firing=False, current=0.0),),
 )
-COMPARING = replace(RECOVERED, resolve_requested=True, is_comparing=True)
+COMPARING = replace(RECOVERED, has_accepted_resolve=True, is_rerunning_unmitigated=True)
 LOST = replace(MITIGATED, failure="the run ended without a verdict")
 
 
@@ -145,12 +145,12 @@ def finished_log() -> DrillLog:
     )
     alerts = (AlertFired(PAGED.name, PAGED.at_s, 10, PAGED.message),)
     rubric = build_rubric(CARD, PLAN.level, EFFECTS)
-    return DrillLog(replace(PLAN, releases=()), results, actions, alerts, 10, rules=2, rubric=rubric)
+    return DrillLog(replace(PLAN, decoys=()), results, actions, alerts, 10, rules_version=2, rubric=rubric)
 
 
 @cache
-def debriefed(rules: int = 2) -> DrillView:
-    drill_log = replace(finished_log(), rules=rules)
+def debriefed(rules_version: int = 2) -> DrillView:
+    drill_log = replace(finished_log(), rules_version=rules_version)
     drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
     told = build_debrief(drill, CARD, EFFECTS)
     with_faults = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)

@@ -23,6 +23,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
+from scenarios.drill.host_load import LoadProbes
 from scenarios.run.time_scale import measure_core_share, measure_scale, measure_uncapped_scale
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.drill_output import ResultSink, is_background_job, stdout_on_terminal
@@ -392,11 +393,10 @@ def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillActio
         lambda text: _print_event(time.monotonic() - began_s, text),
         options.blind,
     )
-    session.required_scale = partial(measure_uncapped_scale, spec.scenario.core_share)
-    session.core_share = measure_core_share
+    session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive
     if checkpoint is not None:
-        session.resume(checkpoint)
+        session.restore(checkpoint)
         began_s -= checkpoint.log.duration_s
     with checkpointing(
         options.history_dir,

@@ -60,10 +60,10 @@ def format_comparison(result_set: ResultSet) -> str:
     groups: dict[tuple[str, int, int, int], list[Result]] = {}
     for result in result_set.results:
         plan = result.drill.log.plan
-        groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules), []).append(result)
+        groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules_version), []).append(result)
     blocks = [list(_format_exercise_lines(results)) for results in groups.values()]
     for comparison in compare(result_set.results):
-        if comparison.team.drills > 1:
+        if comparison.overall.drill_count > 1:
             blocks.append(list(_format_average_lines(comparison)))
         blocks.append(list(_format_weak_area_lines(comparison)))
     blocks.append([line for note in (_LEGEND, *list_notes(result_set)) for line in _wrap(note, "", "  ")])
@@ -72,7 +72,7 @@ def format_comparison(result_set: ResultSet) -> str:
 
 def list_notes(result_set: ResultSet) -> Iterator[str]:
     """Yield the notes on the averages: mixed versions of the scoring rules, excluded drills and ignored duplicates."""
-    if len({result.drill.log.rules for result in result_set.results}) > 1:
+    if len({result.drill.log.rules_version for result in result_set.results}) > 1:
         yield (
             "Averages are computed separately for each scoring rules version, because scores are not comparable "
             "across versions."
@@ -114,7 +114,9 @@ def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
 
 def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:
     log = results[0].drill.log
-    yield mask_controls(f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}, scoring rules {log.rules}")
+    yield mask_controls(
+        f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}, scoring rules {log.rules_version}"
+    )
     parts = [part for part in PART_NAMES if any(part in result.drill.score.max_points for result in results)]
     rows = []
     for result in sorted(results, key=lambda item: (bool(exclusion_reason(item.drill)), -item.drill.score.total)):
@@ -145,16 +147,16 @@ def _format_seconds(seconds: float | None) -> str:
 
 def _list_labelled_summaries(comparison: Comparison) -> list[tuple[str, Summary]]:
     people = [(person.name, person) for person in comparison.people]
-    return [*people, ("(team)", comparison.team)] if len(people) > 1 else people
+    return [*people, ("(team)", comparison.overall)] if len(people) > 1 else people
 
 
 def _format_average_lines(comparison: Comparison) -> Iterator[str]:
-    yield f"Averages, scoring rules {comparison.rules}"
-    parts = list(comparison.team.part_percents)
+    yield f"Averages, scoring rules {comparison.rules_version}"
+    parts = list(comparison.overall.part_percents)
     rows = [
         (
             name,
-            str(summary.drills),
+            str(summary.drill_count),
             f"{summary.mean_score:.0f}",
             *(f"{summary.part_percents[part]}%" if part in summary.part_percents else "–" for part in parts),
             _format_seconds(summary.ack_s),
@@ -170,7 +172,8 @@ def _format_average_lines(comparison: Comparison) -> Iterator[str]:
 
 
 def _format_weak_area_lines(comparison: Comparison) -> Iterator[str]:
-    yield f"Weak areas, scoring rules {comparison.rules} (score parts and incident families below {WEAK_PERCENT}%)"
+    version = comparison.rules_version
+    yield f"Weak areas, scoring rules {version} (score parts and incident families below {WEAK_PERCENT}%)"
     for name, summary in _list_labelled_summaries(comparison):
         areas = {
             "parts": _format_percents(summary.weak_parts),
@@ -189,7 +192,7 @@ def _format_percents(percents: dict[str, int]) -> str:
 
 def _format_deductions(summary: Summary) -> str:
     return ", ".join(
-        f"{count.code.replace('_', ' ')} ({count.drills} of {format_count(summary.drills, 'drill')})"
+        f"{count.code.replace('_', ' ')} ({count.drill_count} of {format_count(summary.drill_count, 'drill')})"
         for count in summary.deductions
     )
 
@@ -201,8 +204,8 @@ def format_csv(result_set: ResultSet) -> str:
     """Format one table with a row for each drill, each person and the team. The `row` column gives the row type."""
     rows = [_build_drill_csv_row(result) for result in result_set.results]
     for comparison in compare(result_set.results):
-        rows += [_build_summary_csv_row("person", comparison.rules, person) for person in comparison.people]
-        rows.append(_build_summary_csv_row("team", comparison.rules, comparison.team))
+        rows += [_build_summary_csv_row("person", comparison.rules_version, person) for person in comparison.people]
+        rows.append(_build_summary_csv_row("team", comparison.rules_version, comparison.overall))
     output = io.StringIO()
     writer = csv.DictWriter(output, _CSV_COLUMNS, lineterminator="\n")
     writer.writeheader()
@@ -218,7 +221,7 @@ def _build_drill_csv_row(result: Result) -> CsvRow:
     row: CsvRow = {
         "row": "drill",
         "name": result.person,
-        "rules": drill.log.rules,
+        "rules": drill.log.rules_version,
         "incident": plan.slug,
         "family": incident_family(drill),
         "level": plan.level,
@@ -246,13 +249,13 @@ def _build_summary_csv_row(row_kind: str, rules_version: int, summary: Summary) 
         "row": row_kind,
         "name": summary.name,
         "rules": rules_version,
-        "drills": summary.drills,
+        "drills": summary.drill_count,
         "score": summary.mean_score,
         **{f"{part}_percent": percent for part, percent in summary.part_percents.items()},
         "ack_s": summary.ack_s,
         "mitigate_s": summary.mitigate_s,
-        "recovered": summary.recovered,
-        "diagnosed": summary.diagnosed,
+        "recovered": summary.recovered_count,
+        "diagnosed": summary.diagnosed_count,
         "weak_parts": _format_percents(summary.weak_parts),
         "deductions": _format_deductions(summary),
         "weak_families": _format_percents(summary.weak_families),

@@ -18,17 +18,17 @@ from msgspec.structs import asdict, replace
 
 from cluster.text.plaintext import mask_controls
 from scenarios.drill.action_records import current_pins, last_diagnosis
-from scenarios.drill.debrief.change_notes import assess_change, rate_setting
+from scenarios.drill.debrief.change_notes import annotate_change, look_up_rating
 from scenarios.drill.debrief.diagnosis import (
     describe_evidence,
     describe_key_signal,
     explain_wrong_diagnosis,
-    format_details,
+    format_accepted_details,
 )
-from scenarios.drill.debrief.observed_effects import group_changes, measure_effects
+from scenarios.drill.debrief.observed_effects import group_changes, list_observed_effects
 from scenarios.drill.debrief.score_breakdown import (
-    describe_comparability,
     describe_impact,
+    explain_incomparability,
     explain_parts,
     explain_penalties,
 )
@@ -89,7 +89,7 @@ def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
         yield from wrap_words(
             mask_controls(reason), width, first_prefix=label, next_prefix=" " * len(label), split_long=True
         )
-    if caveat := describe_comparability(drill):
+    if caveat := explain_incomparability(drill):
         yield _wrap(f"  Not comparable with other scores: {caveat}.")
 
 
@@ -101,7 +101,7 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
         yield "team" if log.is_team_effort else "trainee", drill.trainee
     for participant in list_participants(log):
         yield participant.role.value, f"{participant.name}: {participant.activity}"
-    yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules}"
+    yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules_version}"
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
     if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):
         yield "impact", describe_impact(log, drill.score, spec.drill)
@@ -123,7 +123,7 @@ def _list_diagnosis_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tu
     if score.is_detail_correct:
         yield "detail", f"{score.detail} ✓"
     elif score.is_detail_correct is not None:
-        accepted = format_details(score.correct_details)
+        accepted = format_accepted_details(score.correct_details)
         yield "detail", f"{score.detail or 'none'} ({drill.log.rubric.detail_question} Accepted: {accepted})"
     if not score.pins:
         yield "evidence", describe_evidence(drill.log)
@@ -142,7 +142,7 @@ def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple
     for group in group_changes(drill.log):
         changes = [
             f"{record.action.argument}{format_actor(record)} [{assessment}]"
-            if (assessment := assess_change(drill, record))
+            if (assessment := annotate_change(drill, record))
             else f"{record.action.argument}{format_actor(record)}"
             for record in group.records
         ]
@@ -155,8 +155,8 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the outcome of each change, and the minimal fix if it is known."""
     effects = with_effects(drill).effects
     changed = []
-    for change in measure_effects(drill.log):
-        rating, served_note = rate_setting(effects, *change.settings)
+    for change in list_observed_effects(drill.log):
+        rating, served_note = look_up_rating(effects, *change.settings)
         changed.append(
             {
                 "settings": change.settings,

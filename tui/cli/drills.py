@@ -257,12 +257,14 @@ def _describe_incomparability(drill: SavedDrill, newest_rules_version: int) -> s
 
     if not drill.has_final_score:
         return ""
-    is_older = drill.log.rules != newest_rules_version
-    return exclusion_reason(drill) or (f"scored under earlier rules (version {drill.log.rules})" if is_older else "")
+    is_older = drill.log.rules_version != newest_rules_version
+    return exclusion_reason(drill) or (
+        f"scored under earlier rules (version {drill.log.rules_version})" if is_older else ""
+    )
 
 
 def _newest_rules_version(drills: Iterable[SavedDrill]) -> int:
-    return max(drill.log.rules for drill in drills)
+    return max(drill.log.rules_version for drill in drills)
 
 
 def _format_comparability_notes(drills: Sequence[SavedDrill]) -> list[str]:

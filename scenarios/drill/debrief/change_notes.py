@@ -1,4 +1,8 @@
-"""TODO."""
+"""Writes the note that follows each of the trainee's setting changes in a drill's report.
+
+An example is "needless; when tested alone: no effect". The first half is the score's `Assessment`. The second half is
+the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
+"""
 
 from __future__ import annotations
 
@@ -8,6 +12,7 @@ from scenarios.drill.history import SavedDrill
 from scenarios.drill.log import DrillLog
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import Assessment
+from scenarios.drill.setting_change import SettingChange
 
 _ASSESSMENT_TEXTS = {
     Assessment.HELPFUL: "helpful",
@@ -19,36 +24,35 @@ _ASSESSMENT_TEXTS = {
 }
 
 
-def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
-    """Return the rating of a setting change and a note on its served share, or (None, "") if it was never tested.
+def look_up_rating(effects: Effects | None, *changes: SettingChange) -> tuple[Rating | None, str]:
+    """Return how `changes` were rated when tested alone, and a note such as "71% served, 41% without it".
 
-    Args:
-        effects: The results of the tests that were run outside the drill.
-        settings: The change, as one or more `SETTING=VALUE` strings.
+    Return (None, "") if they were never tested.
     """
-    for measurement in effects.single_settings if effects is not None else ():
-        if effects is not None and measurement.settings == settings:
-            return effects.classify(measurement), effects.describe_served(measurement)
+    if effects is not None:
+        for measurement in effects.single_settings:
+            if measurement.settings == changes:
+                return effects.classify(measurement), effects.describe_served(measurement)
     return None, ""
 
 
-def was_clean_with(log: DrillLog, setting: str) -> bool:
-    """Return whether a batch of the incident started with `SETTING=VALUE` and was clean."""
-    name, _, value = setting.partition("=")
-    return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected)
+def was_clean_with(log: DrillLog, change: SettingChange) -> bool:
+    """Return whether a workload run during the incident started with `change` in effect and was clean."""
+    name, _, value = change.partition("=")
+    return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected_batches)
 
 
-def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
-    """Describe the assessment and the rating of the setting change in `record`. Return "" if it has neither."""
+def annotate_change(saved: SavedDrill, record: ActionRecord) -> str:
+    """Return the note for the setting change in `record`, or "" if nothing is known about the change."""
     assessed = [
         _ASSESSMENT_TEXTS[change.assessment]
-        for change in drill.score.changes
-        if drill.log.actions[change.action] is record
+        for change in saved.score.changes
+        if saved.log.actions[change.action] is record
     ]
-    if drill.log.rules > 1 and record.is_unfinished:  # rules 1 recorded no outcomes
+    if saved.log.rules_version > 1 and record.is_unfinished:  # version 1 recorded no outcomes
         return "unfinished"
-    rating, served_note = rate_setting(drill.effects, record.action.argument)
-    if rating is Rating.WORSENS and was_clean_with(drill.log, record.action.argument):
+    rating, served_note = look_up_rating(saved.effects, record.action.argument)
+    if rating is Rating.WORSENS and was_clean_with(saved.log, record.action.argument):
         assessed.append(f"no impact with this drill's other settings; when tested alone: {rating.text}")
     elif rating is Rating.PART_OF_FIX:
         assessed.append(rating.text)

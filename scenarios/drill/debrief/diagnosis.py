@@ -1,4 +1,4 @@
-"""TODO."""
+"""Describes the trainee's diagnosis and evidence after a drill, and what would have revealed the root cause."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
     )
 
 
-def format_details(details: Sequence[str]) -> str:
+def format_accepted_details(details: Sequence[str]) -> str:
     """List the correct answers to a question such as "Which node is affected?", or the first few of many."""
     shown = ", ".join(details[:_DETAILS_SHOWN_MAX])
     hidden = len(details) - _DETAILS_SHOWN_MAX

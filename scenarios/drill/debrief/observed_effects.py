@@ -1,4 +1,8 @@
-"""TODO."""
+"""Shows what the trainee's setting changes did during a drill, by comparing the batches before and after them.
+
+A batch is one run of the service's workload. An example result is "10 orders charged twice (batch 3) → clean (batch
+4)".
+"""
 
 from __future__ import annotations
 
@@ -10,18 +14,18 @@ from scenarios.drill.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.effects import SERVED_TOLERANCE
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.log import DrillLog
+from scenarios.drill.setting_change import SettingChange
 
 
 class ObservedEffect(NamedTuple):
-    """The measures of the batches before and after a group of the trainee's setting changes.
+    """The results of the batches before and after a group of setting changes.
 
     Attributes:
-        settings: The changes, each as `SETTING=VALUE`.
         violations_before, violations_after: The violation counts; None if there is no such batch.
-        served_before, served_after: The served shares, from 0 to 1.
+        served_before, served_after: The share of the expected work that was completed, from 0 to 1.
     """
 
-    settings: tuple[str, ...]
+    settings: tuple[SettingChange, ...]
     violations_before: int | None
     violations_after: int | None
     served_before: float = 1.0
@@ -29,7 +33,7 @@ class ObservedEffect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """False if either measure got worse, True if one improved and neither got worse, and otherwise None."""
+        """False if the violations or the served share got worse, else True if one improved, and else None."""
         if self.violations_before is None or self.violations_after is None:
             return None
         # A change in the served share counts only if the lower of the two shares is below `SERVED_MIN`.
@@ -77,7 +81,7 @@ class ChangeGroup(NamedTuple):
 
 def group_changes(log: DrillLog) -> list[ChangeGroup]:
     """Group the trainee's setting changes by the first batch that ran with them."""
-    affected = log.valid_affected
+    affected = log.valid_affected_batches
     records: dict[int, list[ActionRecord]] = {}
     for record in log.actions:
         if record.action.verb == Verb.MITIGATE:
@@ -94,6 +98,6 @@ def group_changes(log: DrillLog) -> list[ChangeGroup]:
     return groups
 
 
-def measure_effects(log: DrillLog) -> list[ObservedEffect]:
+def list_observed_effects(log: DrillLog) -> list[ObservedEffect]:
     """Return the observed effect of each group of setting changes (see `group_changes`)."""
     return [group.effect for group in group_changes(log)]

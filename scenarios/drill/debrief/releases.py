@@ -1,55 +1,68 @@
-"""TODO."""
+"""Explains how each release was related to a finished drill's incident.
+
+A release is a setting change that the drill makes itself, to simulate a deployment by another team.
+"""
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import NamedTuple
 
 from scenarios.drill.changes import list_changes
 from scenarios.drill.log import DrillLog
+from scenarios.drill.observations import Change
+from scenarios.drill.setting_change import SettingChange
+
+
+class ReleaseRole(Enum):
+    """How a release is related to the incident."""
+
+    TRIGGER = auto()  # started the incident
+    COMPANION = auto()  # shipped with the trigger, but rolling it back does not reduce the impact
+    DECOY = auto()  # planned as a distraction, and has no effect
+    OTHER = auto()  # happened at another time than the start of the incident
+
+
+_ROLE_NOTES = {
+    ReleaseRole.TRIGGER: " (started the incident)",
+    ReleaseRole.COMPANION: " (shipped with the faulty release; the minimal fix does not revert it)",
+    ReleaseRole.DECOY: " (did not cause the incident)",
+    ReleaseRole.OTHER: "",
+}
 
 
 class ReleaseEvent(NamedTuple):
-    """Releases that happened at the same time and are related to the incident in the same way.
-
-    Attributes:
-        settings: The releases, each as `SETTING=VALUE`.
-        is_trigger: Whether they started the incident.
-        is_unrelated: Whether they are decoys, which have nothing to do with the incident.
-        is_secondary: Whether they accompanied the release that started the incident, but rolling them back does not
-            reduce the impact.
-    """
+    """Releases that happened at the same time and have the same role."""
 
     at_s: float
-    settings: tuple[str, ...]
-    is_trigger: bool
-    is_unrelated: bool
-    is_secondary: bool = False
+    settings: tuple[SettingChange, ...]
+    role: ReleaseRole
 
 
-def list_releases(log: DrillLog) -> list[ReleaseEvent]:
-    """Return the drill's releases, grouped into events."""
-    decoys = {release.setting for release in log.plan.releases}
-    incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
-    groups: dict[tuple[float, bool, bool], list[str]] = {}
+def list_release_events(log: DrillLog) -> list[ReleaseEvent]:
+    """Return the drill's releases in time order, grouped into events."""
+    groups: dict[tuple[float, ReleaseRole], list[SettingChange]] = {}
     for change in list_changes(log.batches, log.actions):
-        if change.author != "release":
-            continue
-        is_decoy = change.text in decoys
-        is_trigger = not is_decoy and change.at_s == incident_start_s
-        if log.plan.trigger_releases:  # otherwise the plan does not say which of these releases matter
-            is_trigger = is_trigger and log.plan.release_id(change.text) in log.plan.trigger_releases
-        groups.setdefault((change.at_s, is_trigger, is_decoy), []).append(change.text)
-    return [
-        ReleaseEvent(
-            at_s, tuple(settings), is_trigger, is_decoy, at_s == incident_start_s and not (is_trigger or is_decoy)
-        )
-        for (at_s, is_trigger, is_decoy), settings in groups.items()
-    ]
+        if change.author == "release":
+            groups.setdefault((change.at_s, _classify_release(log, change)), []).append(change.text)
+    return [ReleaseEvent(at_s, tuple(settings), role) for (at_s, role), settings in groups.items()]
 
 
-def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
+def _classify_release(log: DrillLog, release: Change) -> ReleaseRole:
+    plan = log.plan
+    if any(decoy.change == release.text for decoy in plan.decoys):
+        return ReleaseRole.DECOY
+    incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
+    if release.at_s != incident_start_s:
+        return ReleaseRole.OTHER
+    # If the plan does not say which of these releases matter, all of them count as triggers.
+    is_trigger = not plan.trigger_release_ids or plan.release_id(release.text) in plan.trigger_release_ids
+    return ReleaseRole.TRIGGER if is_trigger else ReleaseRole.COMPANION
+
+
+def format_release(log: DrillLog, release: ReleaseEvent) -> str:
     """Format the ID and the setting of each release in the event."""
-    if log.rules == 1:
+    if log.rules_version == 1:
         # Drills under version 1 of the scoring rules have no release IDs.
         return f"release: {', '.join(release.settings)}"
     names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
@@ -57,8 +70,5 @@ def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
 
 
 def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
-    if release.is_unrelated:
-        return f"{name_releases(log, release)} (did not cause the incident)"
-    if release.is_secondary:
-        return f"{name_releases(log, release)} (shipped with the faulty release; the minimal fix does not revert it)"
-    return f"{name_releases(log, release)}{' (started the incident)' if release.is_trigger else ''}"
+    """Format the event like `format_release`, and add its role in the incident."""
+    return format_release(log, release) + _ROLE_NOTES[release.role]

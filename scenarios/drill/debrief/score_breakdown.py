@@ -1,11 +1,14 @@
-"""TODO."""
+"""Explains a drill's score in words.
+
+The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
+"""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact_units import ImpactMeter, format_count, impacted_batches
+from scenarios.drill.impact_units import ImpactMeter, format_count, list_failed_batches
 from scenarios.drill.log import DrillLog
 from scenarios.drill.recovery import RECOVERY_BATCHES
 from scenarios.drill.rules.v1 import RECOVERY_TARGET_FACTOR
@@ -19,7 +22,7 @@ from scenarios.drill.score import (
     RECOVERY_PART,
     Score,
 )
-from scenarios.drill.scoring import preventable_batches
+from scenarios.drill.scoring import list_late_batches
 from scenarios.drill.targets import target_times
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec
@@ -34,9 +37,9 @@ class PartExplanation(NamedTuple):
     reason: str
 
 
-def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
+def explain_parts(saved: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
     """Explain each part of the score: why it lost points or, if no deduction is recorded, what the trainee did."""
-    score = drill.score
+    score = saved.score
     explanations = []
     for part, maximum in score.max_points.items():
         deductions = [deduction for deduction in score.deductions if deduction.part == part]
@@ -44,35 +47,35 @@ def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation
             f"{deduction.text} (−{deduction.points:g})" if len(deductions) > 1 else deduction.text
             for deduction in deductions
         )
-        reason = reason or _describe_score_part(part, drill, spec.drill)
+        reason = reason or _describe_score_part(part, saved, spec.drill)
         explanations.append(PartExplanation(PART_NAMES[part], score.parts[part], maximum, reason))
     return explanations
 
 
-def explain_penalties(drill: SavedDrill) -> list[tuple[float, str]]:
+def explain_penalties(saved: SavedDrill) -> list[tuple[float, str]]:
     """Return the points and the reason of each penalty."""
-    score = drill.score
-    if drill.log.rules == 1 and score.hints:
+    score = saved.score
+    if saved.log.rules_version == 1 and score.hints:
         return [(HINT_COST * score.hints, format_count(score.hints, "hint"))]
     return [(penalty.points, penalty.text) for penalty in score.penalties]
 
 
-def describe_comparability(drill: SavedDrill) -> str:
+def explain_incomparability(saved: SavedDrill) -> str:
     """Return why a score cannot be compared with others under the same scoring rules, or "" if it can."""
-    if not drill.ended:
+    if not saved.ended:
         return "the drill was interrupted"
-    if drill.log.has_injected_fault:
+    if saved.log.has_injected_fault:
         return "an instructor injected a fault"
-    return drill.score.incomparable_reason
+    return saved.score.incomparable_reason
 
 
-def _describe_score_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
-    log = drill.log
-    score = drill.score
+def _describe_score_part(part: str, saved: SavedDrill, drill_spec: DrillSpec) -> str:
+    log = saved.log
+    score = saved.score
     times = score.times
-    ack_target_s, recovery_target_s = _target_times_s(log, spec)
+    ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
     if part == IMPACT_PART:
-        return describe_impact(log, score, spec)
+        return describe_impact(log, score, drill_spec)
     if part == RECOVERY_PART:
         if not score.recovered:
             return f"not recovered: needs {RECOVERY_BATCHES} consecutive clean batches"
@@ -94,11 +97,11 @@ def _describe_score_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
     return "severity and status updates on time"
 
 
-def _target_times_s(log: DrillLog, drill: DrillSpec) -> tuple[float, float]:
+def _target_times_s(log: DrillLog, drill_spec: DrillSpec) -> tuple[float, float]:
     """Return the target times to acknowledge and to mitigate, under the drill's version of the scoring rules."""
-    if log.rules == 1:
-        recovery_s = RECOVERY_TARGET_FACTOR * drill.target_recover_s
-        return drill.target_detect_s * log.target_multiplier, recovery_s * log.target_multiplier
+    if log.rules_version == 1:
+        recovery_s = RECOVERY_TARGET_FACTOR * drill_spec.target_recover_s
+        return drill_spec.target_detect_s * log.target_multiplier, recovery_s * log.target_multiplier
     targets = target_times(log)
     return targets.ack_s, targets.recovery_s
 
@@ -107,18 +110,19 @@ def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float
     return f"never {event}" if elapsed_s is None else f"{event} after {elapsed_s:.0f} s (target {target_s:.0f} s)"
 
 
-def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
+def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
     """Describe the customer impact, and how much of it came from batches that started after the target time."""
-    if not log.valid_affected:
+    if not log.valid_affected_batches:
         began = any(batch.affected for batch in log.batches)
         return "no request batch could be scored during the incident" if began else "none recorded"
-    impacted = impacted_batches(log)
-    meter = ImpactMeter.for_drill(log, drill)
+    impacted = list_failed_batches(log)
+    meter = ImpactMeter.for_drill(log, drill_spec)
     text = meter.describe(impacted) if impacted else "none in the scored batches"
-    if impacted and log.alerts and (score.recovered or log.rules == 1):  # rules 2 also count ongoing impact
-        ack_target_s, recovery_target_s = _target_times_s(log, drill)
-        target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"
-        late = [batch for batch in preventable_batches(log, drill) if not batch.clean]
+    # Version 2 also charges for the ongoing impact of an unrecovered drill, which this sentence would not explain.
+    if impacted and log.alerts and (score.recovered or log.rules_version == 1):
+        ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
+        target = f"{ack_target_s if log.rules_version == 1 else recovery_target_s:.0f} s after the page"
+        late = [batch for batch in list_late_batches(log, drill_spec) if not batch.clean]
         if not late:
             text += f"; no batch with impact started more than {target}"
         elif len(late) == len(impacted):

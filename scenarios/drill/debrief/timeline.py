@@ -1,4 +1,4 @@
-"""TODO."""
+"""Lists the events of a finished drill in time order: alerts, actions, results and releases."""
 
 from __future__ import annotations
 
@@ -6,35 +6,35 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.debrief.releases import describe_release, list_releases
+from scenarios.drill.debrief.releases import describe_release, list_release_events
 from scenarios.drill.impact_units import ImpactMeter
-from scenarios.drill.log import DrillLog, is_repeat
+from scenarios.drill.log import DrillLog, is_repeat_alert
 from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
 from scenarios.spec.drill import DrillSpec
 
 
-def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[float, str]]:
-    """Return the drill's events in order, as (seconds, text).
+def build_timeline(log: DrillLog, drill_spec: DrillSpec | None = None) -> list[tuple[float, str]]:
+    """Return the drill's events in order, as (seconds since the start, text).
 
-    If the spec `drill` is given, customer impact is stated in the incident's own unit, such as orders charged twice.
+    With `drill_spec`, customer impact is stated in the incident's own unit, such as orders charged twice.
     """
-    meter = ImpactMeter() if drill is None else ImpactMeter.for_drill(log, drill)
-    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_pages(log)]
+    meter = ImpactMeter() if drill_spec is None else ImpactMeter.for_drill(log, drill_spec)
+    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_distinct_alerts(log)]
     events += [(record.at_s, record.description) for record in log.actions]
     events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
-    events += [(release.at_s, describe_release(log, release)) for release in list_releases(log)]
+    events += [(release.at_s, describe_release(log, release)) for release in list_release_events(log)]
     events += [(remark.at_s, remark.description) for remark in log.remarks]
     return sorted(events, key=lambda event: event[0])
 
 
-def list_pages(log: DrillLog) -> Iterator[AlertFired]:
-    """Yield the alerts, skipping repeats of one alert unless a clean batch lies between them."""
-    return (alert for alert in log.alerts if not is_repeat(alert, log.alerts, log.batches))
+def list_distinct_alerts(log: DrillLog) -> Iterator[AlertFired]:
+    """Yield the alerts, except those that merely repeat an alert which had not cleared."""
+    return (alert for alert in log.alerts if not is_repeat_alert(alert, log.alerts, log.batches))
 
 
 def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
-    """Return the faults that the spec injected into a batch, such as "pause w1"; none if it has no run directory."""
+    """Return the faults that the spec injected into a batch (one run of the workload), such as "pause w1"."""
     if not batch.run_dir:  # as in a lab drill
         return ()
     try:

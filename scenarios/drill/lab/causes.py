@@ -1,4 +1,4 @@
-"""The kinds of root cause that a lab drill offers.
+"""The root causes that the lab drill offers in its menu.
 
 Invariant: the texts are similar in length and detail and name no node, so that the menu does not reveal the answer.
 """
@@ -9,7 +9,7 @@ import msgspec
 
 
 class Cause(msgspec.Struct, frozen=True):
-    """A kind of root cause. `symptom` is how a trainee would recognize it."""
+    """A type of failure, such as a stalled disk. `symptom` is how a trainee would recognize it."""
 
     id: str
     text: str

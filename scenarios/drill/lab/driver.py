@@ -1,17 +1,13 @@
-"""Runs the lab drill: starts a Raft cluster, injects one fault, and performs the trainee's operations.
+"""Runs the lab drill, whose service is a live Raft cluster instead of an incident from the catalog.
 
-The fault, such as a hung process on n3, stays until the trainee repairs or mitigates it. The drill console can only
-change settings and restart processes, so three further operations are presented as settings:
+The driver injects one fault, such as a hung process on n3, which stays until the trainee ends it. The trainee can
+restart or replace a node, transfer the leadership, or send a simulated repair crew. The crew heals the fault only if
+the trainee's last diagnosis is right.
 
-- `repair` sends a simulated repair crew, which heals the fault only if the trainee's last diagnosis is right.
-- `transfer` moves the leadership to a node.
-- `replace` replaces a node with a new one.
-
-The cluster runs continuously, but is scored in fixed periods called batches. Baseline batches come before the fault,
-and affected batches after it. Two numbers measure the customer impact of a batch:
+The cluster runs continuously, but is scored in fixed periods called batches. Two numbers measure a batch's impact:
 
 - Its *violation count* is the number of seconds in which an alert was firing.
-- Its *served share* is its throughput relative to the best baseline batch. A low share counts even without violations.
+- Its *served share* is its throughput relative to the best batch before the fault.
 """
 
 from __future__ import annotations
@@ -33,7 +29,7 @@ from cluster.telemetry.fold import fold_all
 from scenarios.drill.action_records import ActionOutcome, last_action, last_diagnosis
 from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.driver import ResultCallback
+from scenarios.drill.driver import APPLIED_IMMEDIATELY, EffectText, ResultCallback
 from scenarios.drill.ground_truth import GroundTruth, matches_detail
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
@@ -45,6 +41,7 @@ from scenarios.drill.lab.operations import IDLE_VALUE
 from scenarios.drill.lab.truth import find_lab_truth
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.setting_change import SettingChange
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 
@@ -58,19 +55,17 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """Implements the `Driver` protocol, which runs a drill's batches, for a lab drill on five nodes.
+    """The `Driver` for the lab drill.
 
     Args:
-        spec, plan: The drill's definition, from `scenarios.drill.lab.faults`.
         scale: The factor by which the durations of batches and repairs are multiplied.
         journal: Records the drill's alerts and the trainee's actions.
         observer: Turns the cluster's state into the logs and metrics that the trainee sees.
         monitor: Decides which alerts are firing.
-        requires_detail: Whether a repair works only if the trainee also names the faulty nodes, as at difficulty levels
-            2 and 3.
+        requires_faulty_nodes: Whether a repair works only if the trainee also names the faulty nodes.
     """
 
-    needs_comparison = False  # `unmitigated_violations` needs no extra batch to measure its result
+    needs_unmitigated_rerun = False  # the impact without mitigations is known in advance
 
     def __init__(
         self,
@@ -81,7 +76,7 @@ class LabDriver:
         observer: LabObserver,
         monitor: LabAlertMonitor,
         *,
-        requires_detail: bool = False,
+        requires_faulty_nodes: bool = False,
     ) -> None:
         self._spec = spec
         self._plan = plan
@@ -89,7 +84,7 @@ class LabDriver:
         self._journal = journal
         self._observer = observer
         self._monitor = monitor
-        self._requires_detail = requires_detail
+        self._requires_faulty_nodes = requires_faulty_nodes
         self._batch_s = LEVELS[plan.level].batch_interval_s * scale
         self._fault = pick_fault(plan.seed)
         self._fault_injected = False
@@ -108,19 +103,19 @@ class LabDriver:
     def settings(self) -> dict[str, str]:
         return self._spec.variant_settings("broken")
 
-    def resume_state(self) -> ResumeState | None:
+    def build_resume_state(self) -> ResumeState | None:
         """Return None: the cluster does not outlive the drill's process."""
         return None
 
-    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
+    def restore(self, checkpoint: ClaimedCheckpoint) -> None:
         """Do nothing: a lab drill has no resume state."""
 
     @property
     def alert_states(self) -> tuple[AlertState, ...]:
         return self._monitor.states
 
-    def observe(self, *, live: bool = False) -> BatchObservation:
-        """Return what the trainee can see of the current batch. `live` is ignored."""
+    def observe(self, *, is_running: bool = False) -> BatchObservation:
+        """Return what the trainee can see of the current batch. `is_running` is ignored."""
         return self._observer.snapshot()
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
@@ -165,7 +160,7 @@ class LabDriver:
         raise EnvironmentFailed(f"the lab stopped: {self._view.closed or 'reason unknown'}")
 
     def _check_alerts(self, elapsed_us: Micros) -> None:
-        """Page once for each alert that starts firing. Baseline batches never page; they set the alert baselines."""
+        """Page once for each alert that starts firing. Before the fault, only record the baseline metrics."""
         firing = self._monitor.evaluate(self._view)
         baseline = self._journal.current_batch is None or not self._journal.current_batch.affected
         if baseline:
@@ -180,8 +175,8 @@ class LabDriver:
     # ---- batches
 
     async def run_batch(self, batch: Batch) -> BatchResult:
-        """Observe the cluster for one batch. The first affected batch injects the fault."""
-        began_s = self._journal.batch_began_s = time.monotonic()
+        """Observe the cluster for one batch. Inject the fault if the plan starts the incident here."""
+        began_s = self._journal.batch_began_monotonic_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
         succeeded_before = self._success_count
@@ -243,35 +238,40 @@ class LabDriver:
 
     # ---- commands
 
-    def change_setting(self, setting: str) -> str:
-        """Start the one-off operation that the setting stands for: `repair`, `transfer` or `replace`."""
+    def change_setting(self, change: SettingChange) -> EffectText:
+        """Start the operation that the change stands for (see `scenarios.drill.lab.operations`)."""
         self._require_running()
-        name, _, value = setting.partition("=")
+        name, _, value = change.partition("=")
         if value == IDLE_VALUE:
             raise UsageError(f"{name}: {IDLE_VALUE!r} has no effect; choose another value")
         if name == "repair":
-            diagnosis = last_diagnosis(self._journal.actions)
-            if diagnosis is None:
-                raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
-            detail = last_action(self._journal.actions, Verb.DETAIL) if self._requires_detail else None
-            if self._requires_detail and detail is None:
-                raise UsageError(
-                    "repair: name the affected nodes first with `detail`, so that the repair crew knows which nodes "
-                    "to repair"
-                )
-            nodes = detail.action.argument if detail is not None else ""
-            self._repairs_in_progress.add(len(self._journal.actions))
-            self._run_in_background(self._repair(diagnosis.action, nodes, len(self._journal.actions)))
-            return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
+            return self._start_repair()
         self._run_in_background(self._submit_operation(name, value))
-        return "applied immediately"
+        return APPLIED_IMMEDIATELY
 
-    def restart(self, name: str) -> str:
+    def _start_repair(self) -> EffectText:
+        """Send the repair crew. Raise `UsageError` if the trainee has not said what to repair."""
+        actions = self._journal.actions
+        diagnosis = last_diagnosis(actions)
+        if diagnosis is None:
+            raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
+        detail = last_action(actions, Verb.DETAIL) if self._requires_faulty_nodes else None
+        if self._requires_faulty_nodes and detail is None:
+            raise UsageError(
+                "repair: name the affected nodes first with `detail`, so that the repair crew knows which nodes "
+                "to repair"
+            )
+        nodes = detail.action.argument if detail is not None else ""
+        self._repairs_in_progress.add(len(actions))
+        self._run_in_background(self._repair(diagnosis.action, nodes, len(actions)))
+        return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
+
+    def restart(self, name: str) -> EffectText:
         self._require_running()
         self._run_in_background(self._submit_operation("restart", name))
-        return "applied immediately"
+        return APPLIED_IMMEDIATELY
 
-    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
         self._run_in_background(self._submit_injection(line, on_result, actor))
@@ -293,7 +293,7 @@ class LabDriver:
         """Simulate a repair crew: wait, then heal the fault if the diagnosis is right.
 
         Args:
-            nodes: The nodes that the trainee named as faulty, or "" without `requires_detail`.
+            nodes: The nodes that the trainee named as faulty, or "" without `requires_faulty_nodes`.
             action_index: The position in the journal of the `repair` action, which receives the result.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)

@@ -1,17 +1,9 @@
-"""Picks the fault of a lab drill from a seed, and builds the drill's plan and incident spec around that fault.
+"""The faults that the lab drill can inject into its five-node Raft cluster, and the choice of one from a seed.
 
-In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. Terms:
-- A *kind* (`FaultTemplate`) is a type of failure, such as a stalled disk.
-- A *fault* (`LabFault`) is a kind on particular nodes, such as a stalled disk on n2.
-- A *choice* is one of the root causes from which the trainee picks. It names a type of failure, not one fault.
-- A *former choice* names one particular fault. Earlier versions of faultline offered these, and they are still built
-  because saved drills and drill scripts refer to them.
-- A *diagnosis* is the incident spec's entry for a choice, which says whether it is right, and if not, why.
+A fault is a `Cause` on particular nodes, such as a stalled disk on n2.
 
-Invariants:
-- Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one node
-  is excluded, because Raft masks such a fault.
-- The same seed and level give the same drill.
+Invariant: only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on
+one node is excluded, because Raft masks such a fault.
 """
 
 from __future__ import annotations
@@ -34,16 +26,16 @@ _FAULT_DURATION = "60min"
 
 
 class FaultTemplate(msgspec.Struct, frozen=True):
-    """A type of fault.
+    """How to inject and describe one `Cause`. A `LabFault` fills in the node names.
 
     Attributes:
-        event_template: The clause that describes its start, for the post-mortem.
-        action_items: The action items for the post-mortem.
+        event_template: The clause that describes the start of the fault, for the post-mortem.
+        action_items: The recommendations for the post-mortem.
         singular_text: The root cause text for one node.
         plural_text: The root cause text for several nodes; empty if the fault affects only one.
-        command_template: The lab command that injects it.
-        fixing_actions: What fixes it, for the debrief.
-        node_counts: The numbers of nodes that it can affect.
+        command_template: The lab command that injects the fault.
+        fixing_actions: What fixes the fault, for the debrief.
+        node_counts: The numbers of nodes that the fault can affect.
         injection_count: How many times the command is repeated, for a fault that builds up gradually.
     """
 
@@ -152,7 +144,7 @@ every write waits for it. Transfer leadership to a healthy node.""",
 
 
 class LabFault(msgspec.Struct, frozen=True):
-    """A fault on specific nodes. `kind` is a key of `TEMPLATES`."""
+    """A cause on specific nodes."""
 
     cause: causes.Cause
     nodes: tuple[NodeId, ...]
@@ -196,7 +188,7 @@ def all_faults() -> Iterator[LabFault]:
 
 
 def pick_fault(seed: int) -> LabFault:
-    """Pick a fault from the seed. The kind is sampled before the nodes, so that all kinds are equally likely."""
+    """Pick a fault from the seed. The cause is sampled before the nodes, so that all causes are equally likely."""
     rng = random.Random(f"{seed}/{LAB}")
     cause = rng.choice(list(TEMPLATES))
     count = rng.choice(TEMPLATES[cause].node_counts)

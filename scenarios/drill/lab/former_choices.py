@@ -1,7 +1,7 @@
 """Rebuilds the root cause menu that earlier versions of faultline offered in the lab drill.
 
-That menu listed specific faults, such as `killed_n2`, instead of causes. It is no longer displayed, but saved drills and
-drill scripts refer to its entries by id or by text. Do not change the ids or the texts.
+That menu listed specific faults, such as `killed_n2`, instead of causes. It is no longer displayed, but saved drills
+and drill scripts refer to its entries by id or by text. Do not change the ids or the texts.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _RELEASED_NAMES = {
 
 
 def pick_former_choices(fault: LabFault, count: int, rng: random.Random) -> list[Choice]:
-    """Return up to `count` entries of the former menu: the true fault first, then similar faults and the false alarm."""
+    """Return up to `count` entries of the former menu: the true fault, similar faults and the false alarm."""
     correct = replace(_to_choice(fault), id=fault.cause.id, former_ids=(_former_id(fault),))
     same_nodes = [other for other in _list_faults_on(fault.nodes) if other.cause != fault.cause]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]

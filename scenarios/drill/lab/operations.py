@@ -1,17 +1,20 @@
-"""TODO."""
+"""The one-off operations that the trainee can run in the lab drill: repair, leadership transfer and node replacement.
+
+The on-call console can only change settings and restart processes, so each operation is offered as a setting. For
+example, the change `replace=n2` replaces the node n2.
+"""
 
 from __future__ import annotations
 
 from scenarios.drill.lab.faults import NODES
 from scenarios.spec.model import SettingSpec
 
-# The trainee runs a one-off operation by changing a setting: for example, `replace=n2` replaces the node n2. Such a
-# setting stores nothing, and always shows `IDLE_VALUE`.
-IDLE_VALUE = "no"
+IDLE_VALUE = "no"  # the value that an operation's setting always shows, because it stores nothing
+REPAIR = "repair=yes"
 
 
 def build_operation_settings() -> tuple[SettingSpec, ...]:
-    """Return the settings that represent the trainee's one-off operations."""
+    """Return one setting for each operation."""
     return (
         _build_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"

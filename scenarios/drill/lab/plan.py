@@ -1,4 +1,7 @@
-"""TODO."""
+"""Plans the lab drill, in which the trainee diagnoses an undisclosed fault in a five-node Raft cluster.
+
+Invariant: the same seed and level give the same plan.
+"""
 
 from __future__ import annotations
 
@@ -42,10 +45,10 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
 
 
 def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
-    """Return the root causes to offer, the true one first. At level 1, all of them name the affected nodes."""
+    """Return the menu of root causes, the true one first."""
     wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
     suffix = ""
-    if level < DETAIL_LEVEL_MIN:
+    if level < DETAIL_LEVEL_MIN:  # the trainee need not find the faulty nodes, so every choice names them
         suffix = f" ({join_nodes(fault.nodes)})"
         wrong = [cause for cause in wrong if len(fault.nodes) == 1 or cause != causes.SLOW_LEADER]
     sampled = random.Random(f"{seed}/{LAB}/{level}/choices").sample(wrong, LEVELS[level].choice_count - 1)

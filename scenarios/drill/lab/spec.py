@@ -1,4 +1,4 @@
-"""TODO."""
+"""Generates an incident spec for the lab drill's fault, so that scoring and the debrief treat it like any incident."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def describe_cluster(nodes: tuple[NodeId, ...]) -> ServiceOverview:
 
 
 def build_spec(seed: int) -> IncidentSpec:
-    """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
+    """Build the spec for the fault that `seed` selects."""
     fault = pick_fault(seed)
     template = fault.template
     symptom = fault.cause.symptom
@@ -80,7 +80,7 @@ def _rate_severity(fault: LabFault) -> Literal[1, 2, 3]:
 
 
 def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield the spec's diagnosis for every possible choice, followed by those for the former choices."""
+    """Yield a spec entry for every root cause that the trainee or a script can choose."""
     yield Diagnosis(id=fault.cause.id, text=fault.description, right=True, formerly=list_former_texts(fault))
     for cause in causes.CAUSES:
         if cause != fault.cause:

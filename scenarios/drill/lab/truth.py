@@ -18,6 +18,7 @@ from scenarios.drill.lab import observer
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
 from scenarios.drill.lab.causes import CRASHED_PROCESS, HUNG_PROCESS, PARTITION, SLOW_LEADER, STALLED_DISK
 from scenarios.drill.lab.faults import NODES, LabFault, pick_fault
+from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.log import Rubric
 from scenarios.drill.log_lines import ObservedLine
@@ -104,7 +105,7 @@ def build_lab_rubric(seed: int, level: int) -> Rubric:
     The `repair` operation fixes every fault. Restarts, node replacements and leadership transfers fix only some.
     """
     fault = pick_fault(seed)
-    fixes: list[tuple[str, ...]] = [("repair=yes",)]
+    fixes: list[tuple[str, ...]] = [(REPAIR,)]
     if not fault.loses_quorum:  # a membership change needs a quorum
         fixes.append(tuple(f"replace={node}" for node in fault.nodes))
     if fault.cause in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):

@@ -12,17 +12,17 @@ from functools import partial
 from cluster.text.escaping import escape_markdown, markdown_code
 from scenarios.drill.action_records import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief.change_notes import assess_change
-from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis, format_details, last_note
+from scenarios.drill.debrief.change_notes import annotate_change
+from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.debrief.observed_effects import group_changes
-from scenarios.drill.debrief.releases import list_releases, name_releases
-from scenarios.drill.debrief.score_breakdown import describe_comparability, explain_parts, explain_penalties
-from scenarios.drill.debrief.timeline import list_pages
+from scenarios.drill.debrief.releases import ReleaseRole, format_release, list_release_events
+from scenarios.drill.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
+from scenarios.drill.debrief.timeline import list_distinct_alerts
 from scenarios.drill.ground_truth import distinct_examples
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact_units import format_count, format_duration
+from scenarios.drill.impact_units import ImpactSource, format_count, format_duration
 from scenarios.drill.participants import format_actor, list_participants
-from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
+from scenarios.drill.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.postmortem.phrases import as_sentence, capitalize, format_batches
 from scenarios.drill.postmortem.timeline import describe_alert, describe_change, list_events
@@ -51,7 +51,7 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
         "Lessons learned": _lessons_section,
         "Drill score": _score_section,
     }
-    if not drill.log.valid_affected:  # nothing was observed that the other sections could describe
+    if not drill.log.valid_affected_batches:  # nothing was observed that the other sections could describe
         sections = {"Summary": _summary_section, "Participants": _participants_section, "Timeline": _timeline_section}
     return _render_document("Post-mortem", facts, sections)
 
@@ -104,30 +104,32 @@ def _describe_severity(facts: IncidentFacts) -> str:
     rated = f"SEV{facts.spec.drill.severity}"
     declared = last_action(facts.log.actions, Verb.SEVERITY)
     if declared is None:
-        return rated if facts.log.rules == 1 else f"{rated} (the {facts.responder_noun} declared no severity)"
+        return rated if facts.log.rules_version == 1 else f"{rated} (the {facts.responder_noun} declared no severity)"
     if f"SEV{declared.action.argument}" == rated:
         return rated
     return f"{rated} (the {facts.responder_noun} declared SEV{declared.action.argument})"
 
 
 def _describe_status(facts: IncidentFacts) -> str:
-    if not facts.log.valid_affected:
+    if not facts.log.valid_affected_batches:
         status = "not observed"
     elif facts.is_impact_unknown:
         status = "impact unknown"
     elif not facts.impacted_batches:
-        status = "correctness checks passed" if facts.tolerated_impact_batches else "no impact measured"
+        status = "correctness checks passed" if facts.clean_batches_with_impact else "no impact measured"
     elif facts.resolved_s is not None:
         status = "resolved"
     elif facts.recovery_batches:
         status = "recovered, but not marked as resolved"
     else:
-        status = "ongoing" if facts.log.valid_affected[-1] in facts.impacted_batches else "recovery not confirmed"
+        status = (
+            "ongoing" if facts.log.valid_affected_batches[-1] in facts.impacted_batches else "recovery not confirmed"
+        )
     return status if facts.drill.ended else f"{status} (the drill was interrupted)"
 
 
 def _summary_section(facts: IncidentFacts) -> Iterator[str]:
-    if not facts.log.valid_affected:
+    if not facts.log.valid_affected_batches:
         began = any(batch.affected for batch in facts.log.batches)
         yield (
             "No batch of requests produced a valid result during the incident, so its impact is unknown."
@@ -156,8 +158,8 @@ def _summarize_impact(facts: IncidentFacts) -> str:
     if facts.is_impact_unknown:
         return f"The customer impact is unknown: {runs} had no valid result, and the other batches were clean."
     if not facts.impacted_batches:
-        if facts.tolerated_impact_batches:
-            return f"The service {facts.meter.describe_clean(facts.tolerated_impact_batches)}."
+        if facts.clean_batches_with_impact:
+            return f"The service {facts.meter.describe_clean(facts.clean_batches_with_impact)}."
         return "No customer impact was measured."
     period = format_duration(facts.impact_duration_s)
     text = f"Impact: {facts.meter.describe(facts.impacted_batches)}, within a period of {period}."
@@ -168,9 +170,9 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
     if not facts.impacted_batches:
         return ""
     if facts.mitigated_s is None:
-        if facts.log.valid_affected[-1].clean:
+        if facts.log.valid_affected_batches[-1].clean:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
-        if facts.log.valid_affected[-1] in facts.degraded_batches:
+        if facts.log.valid_affected_batches[-1] in facts.degraded_batches:
             return "A verified fix was in place, but throughput in the last batch was too low to confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
@@ -195,23 +197,25 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     if impacted := facts.impacted_batches:
         began = facts.format_time(impacted[0].began_s)
         ended = facts.format_time(impacted[-1].ended_s)
-        measured = format_count(len(facts.log.valid_affected), "batch", "batches")
-        ongoing = ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected[-1] else ""
+        measured = format_count(len(facts.log.valid_affected_batches), "batch", "batches")
+        ongoing = (
+            ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected_batches[-1] else ""
+        )
         at_least = "at least " if facts.unmeasured_batches else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
             f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
-        if facts.meter.is_independent_of_violations:
+        if facts.meter.source is ImpactSource.METRIC:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
-        if not (facts.meter.is_business_unit or facts.is_lab) and facts.meter.count(impacted):
+        if facts.meter.source is ImpactSource.VIOLATIONS and not facts.is_lab and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
             missing = f" This drill did not record the number of {unit.many}." if unit is not None else ""
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
-    if tolerated := facts.tolerated_impact_batches:
+    if tolerated := facts.clean_batches_with_impact:
         items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
     if facts.degraded_batches:
         items.append(
@@ -227,14 +231,14 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
 
 def _trigger_section(facts: IncidentFacts) -> Iterator[str]:
     items = [
-        f"{facts.format_time(release.at_s)}: {name_releases(facts.log, release)}"
-        for release in list_releases(facts.log)
-        if release.is_trigger
+        f"{facts.format_time(release.at_s)}: {format_release(facts.log, release)}"
+        for release in list_release_events(facts.log)
+        if release.role is ReleaseRole.TRIGGER
     ]
-    if facts.faulted_batches:
-        first, *later = facts.faulted_batches
+    if facts.batches_with_injected_faults:
+        first, *later = facts.batches_with_injected_faults
         items += [f"{facts.format_time(first.began_s + fault.after_s)}: {fault.text}" for fault in first.truth.faults]
-        texts = {tuple(fault.text for fault in batch.truth.faults) for batch in facts.faulted_batches}
+        texts = {tuple(fault.text for fault in batch.truth.faults) for batch in facts.batches_with_injected_faults}
         if later:
             recurrence = "The same faults" if len(texts) == 1 else "Similar faults"
             items.append(f"{recurrence} recurred in {format_batches(later)}")
@@ -285,15 +289,16 @@ def _describe_detail(facts: IncidentFacts) -> str:
     question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
     batches = [batch for batch in facts.log.batches if batch.affected and batch.truth.details]
     if len({frozenset(batch.truth.details) for batch in batches}) > 1:
-        return f"{question}{mark} Answer for batch {batches[0].number}: {format_details(batches[0].truth.details)}."
-    return f"{question}{mark} Answer: {format_details(facts.drill.score.correct_details)}."
+        accepted = format_accepted_details(batches[0].truth.details)
+        return f"{question}{mark} Answer for batch {batches[0].number}: {accepted}."
+    return f"{question}{mark} Answer: {format_accepted_details(facts.drill.score.correct_details)}."
 
 
 def _detection_section(facts: IncidentFacts) -> Iterator[str]:
     if not facts.log.alerts:
         yield "No alert fired."
         return
-    first, *later = list_pages(facts.log)
+    first, *later = list_distinct_alerts(facts.log)
     items = [describe_alert(first.name, first.message)]
     for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
         delay_s = -facts.seconds_from_page(onset.began_s)
@@ -313,7 +318,7 @@ def _response_times_section(facts: IncidentFacts) -> Iterator[str]:
         return
     diagnosis = last_diagnosis(facts.log.actions)
     moments = {"Time to acknowledge": _action_time_s(facts.first_action(Verb.ACKNOWLEDGE))}
-    if facts.log.rules > 1:
+    if facts.log.rules_version > 1:
         moments["Time to set a severity"] = _action_time_s(facts.first_action(Verb.SEVERITY))
         moments["Time to the first status update"] = _action_time_s(facts.first_action(Verb.UPDATE))
     moments["Time to the correct diagnosis"] = _action_time_s(diagnosis) if facts.log.is_correct(diagnosis) else None
@@ -379,13 +384,13 @@ def _changes_section(facts: IncidentFacts) -> Iterator[str]:
                     record.at_s,
                     describe_change(facts, record) + format_actor(record),
                     effect,
-                    assess_change(facts.drill, record),
+                    annotate_change(facts.drill, record),
                 )
             )
     for record in facts.log.actions:
         if record.action.verb == Verb.RESTART:
             change = f"Restarted {record.action.argument}{format_actor(record)}"
-            rows.append((record.at_s, change, "not measured separately", assess_change(facts.drill, record)))
+            rows.append((record.at_s, change, "not measured separately", annotate_change(facts.drill, record)))
     if not rows:
         yield f"The {facts.responder_noun} changed nothing."
         return
@@ -402,12 +407,12 @@ def _changes_section(facts: IncidentFacts) -> Iterator[str]:
 
 
 def _action_items_section(facts: IncidentFacts) -> Iterator[str]:
-    if items := list_follow_ups(facts):
+    if items := list_action_items(facts):
         yield _format_bullets(
             f"[{'x' if item.done else ' '}] **{item.kind.capitalize()}:** {escape_markdown(item.text)}"
             for item in items
         )
-    if remedies := list_untracked_remedies(facts):
+    if remedies := list_untracked_fixes(facts):
         yield "For reference, the usual remedies for this failure are:"
         yield _format_bullets(map(escape_markdown, remedies))
 
@@ -422,8 +427,8 @@ def _score_section(facts: IncidentFacts) -> Iterator[str]:
     if score.unscored_reason:
         yield escape_markdown(as_sentence(f"Not scored: {score.unscored_reason}"))
         return
-    caveat = describe_comparability(facts.drill)
-    total = f"{score.total} of 100 under scoring rules {facts.log.rules}."
+    caveat = explain_incomparability(facts.drill)
+    total = f"{score.total} of 100 under scoring rules {facts.log.rules_version}."
     if facts.log.is_team_effort:
         total += " The score is for the whole team."
     yield escape_markdown(f"{total} {as_sentence(f'Not comparable with other scores: {caveat}')}" if caveat else total)

@@ -1,14 +1,10 @@
 """Computes the facts that several sections of a drill's post-mortem use, such as when the incident was mitigated.
 
-A drill runs the service's workload repeatedly, and each run is a batch. Each batch during the incident is one of these:
+A drill runs the service's workload repeatedly, and each run is a batch. A batch is *clean* if it passed the correctness
+checks and served enough requests.
 
-- Clean: it passed the correctness checks and served enough requests.
-- Impacted: it was not clean because of the incident.
-- Degraded: it served too few requests although a fix was in place, probably because the host was overloaded.
-- Unmeasured: it has no valid result.
-
-The *responder* is the drill's trainee, and the *page* is the first alert. The *lab drill* is a special drill whose
-incident is a fault in a Raft cluster. There, the responder can send a simulated repair crew to remove the fault.
+A successful response has three moments, in this order: the incident is *mitigated* by a change, the recovery is
+*confirmed* by consecutive clean batches, and the incident is *resolved* by the `resolve` command.
 """
 
 from __future__ import annotations
@@ -21,24 +17,25 @@ from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY
 from scenarios.drill.effects import is_measured_fix
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact_units import ImpactMeter, impacted_batches
+from scenarios.drill.impact_units import ImpactMeter, list_failed_batches
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
-from scenarios.drill.rules.assessment import mitigated_at
-from scenarios.drill.rules.v1 import recovered_at
+from scenarios.drill.scoring import mitigation_time_s
 from scenarios.spec.model import IncidentSpec
-
-REPAIR = "repair=yes"  # the argument of `mitigate` that sends the repair crew
 
 
 class IncidentFacts:
     """The facts of one saved drill. Times are seconds since the drill started.
 
     Attributes:
-        impacted_batches, degraded_batches, unmeasured_batches: The batches of each kind.
-        page_s: When the first alert fired, if one did.
-        responder_noun: How a sentence refers to those who responded: "responder" or "team".
+        impacted_batches: The batches that were not clean because of the incident.
+        degraded_batches: The batches that served too few requests despite a fix, probably because of host overload.
+        unmeasured_batches: The incident's batches without a valid result.
         recovery_batches: The final streak of clean batches, if it is long enough to count as recovery.
+        page_s: When the first alert fired, if one did.
+        responder_noun: How a sentence refers to the trainees: "responder" or "team".
+        is_lab: Whether this is the lab drill, whose incident is a fault in a Raft cluster.
     """
 
     def __init__(self, drill: SavedDrill, spec: IncidentSpec) -> None:
@@ -48,13 +45,13 @@ class IncidentFacts:
         self.is_lab = log.plan.slug == LAB
         self.responder_noun = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
-        self.degraded_batches = [batch for batch in impacted_batches(log) if self._is_degraded_despite_fix(batch)]
-        self.impacted_batches = [batch for batch in impacted_batches(log) if batch not in self.degraded_batches]
+        self.degraded_batches = [batch for batch in list_failed_batches(log) if self._is_degraded_despite_fix(batch)]
+        self.impacted_batches = [batch for batch in list_failed_batches(log) if batch not in self.degraded_batches]
         self.unmeasured_batches = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
-        since_s = clean_streak_start_s(log.valid_affected)
+        since_s = clean_streak_start_s(log.valid_affected_batches)
         self.recovery_batches = [
-            batch for batch in log.valid_affected if since_s is not None and batch.began_s >= since_s
+            batch for batch in log.valid_affected_batches if since_s is not None and batch.began_s >= since_s
         ]
 
     def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
@@ -62,7 +59,7 @@ class IncidentFacts:
         # The batch must have passed the correctness checks with a known fix. A restart, a live change or an injected
         # fault during the batch could also explain its low throughput, so there must have been none.
         effects = self.drill.effects
-        if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
+        if effects is None or not batch.has_no_violations or not is_measured_fix(self.spec, effects, batch.settings):
             return False
         disturbances_s = [record.at_s for record in self.log.actions if record.action.verb == Verb.RESTART]
         disturbances_s += [record.at_s for record in self.log.actions if record.result == APPLIED_IMMEDIATELY]
@@ -98,9 +95,9 @@ class IncidentFacts:
         )
 
     @property
-    def tolerated_impact_batches(self) -> list[BatchResult]:
+    def clean_batches_with_impact(self) -> list[BatchResult]:
         """The clean batches that still had some customer impact, but no more than the correctness checks allow."""
-        return [batch for batch in self.log.valid_affected if batch.clean and self.meter.count([batch])]
+        return [batch for batch in self.log.valid_affected_batches if batch.clean and self.meter.count([batch])]
 
     @property
     def is_impact_unknown(self) -> bool:
@@ -108,16 +105,16 @@ class IncidentFacts:
         return bool(self.unmeasured_batches) and not self.impacted_batches
 
     @property
-    def faulted_batches(self) -> list[BatchResult]:
+    def batches_with_injected_faults(self) -> list[BatchResult]:
         """The batches with faults that the incident spec injected, such as a paused process."""
         return [batch for batch in self.log.batches if batch.affected and batch.truth.faults]
 
     @property
     def mitigated_s(self) -> float | None:
-        """The moment that the score counts as the mitigation; None if there was no impact or no recovery."""
+        """When the change that ended the incident took effect; None if there was no impact or no recovery."""
         if not self.impacted_batches:
             return None
-        return recovered_at(self.log, self.log.valid_affected) if self.log.rules == 1 else mitigated_at(self.log)
+        return mitigation_time_s(self.log)
 
     @property
     def recovery_confirmed_s(self) -> float | None:
@@ -140,13 +137,14 @@ class IncidentFacts:
 
     def is_resolve_accepted(self, request: ActionRecord) -> bool:
         """Return whether a `resolve` command was accepted, which requires the last completed batch to be clean."""
-        return is_resolve_accepted(self.log.valid_affected, request.at_s)
+        return is_resolve_accepted(self.log.valid_affected_batches, request.at_s)
 
     @property
     def is_repaired(self) -> bool:
-        """Whether, in the lab drill, a repair crew was sent with the correct diagnosis and finished its work."""
-        if self.log.rules > 1:
+        """Whether the lab drill's `repair` operation healed the fault."""
+        if self.log.rules_version > 1:
             return any(record.outcome is ActionOutcome.REPAIRED for record in self.log.actions)
+        # Version 1 recorded no outcomes. A repair succeeded if it finished and followed the correct diagnosis.
         return any(
             record.delayed_until_s and self.log.is_correct(last_diagnosis(self.log.actions[:index]))
             for index, record in enumerate(self.log.actions)

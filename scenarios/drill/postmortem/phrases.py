@@ -1,4 +1,4 @@
-"""TODO."""
+"""Formats phrases and sentences for the post-mortem."""
 
 from __future__ import annotations
 

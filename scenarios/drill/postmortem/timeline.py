@@ -16,8 +16,8 @@ from typing import NamedTuple
 from scenarios.drill.action_records import ActionRecord, last_action
 from scenarios.drill.actions import Verb
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.debrief.releases import describe_release, list_releases
-from scenarios.drill.debrief.timeline import list_pages
+from scenarios.drill.debrief.releases import describe_release, list_release_events
+from scenarios.drill.debrief.timeline import list_distinct_alerts
 from scenarios.drill.impact_units import format_count, format_duration
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.postmortem.phrases import capitalize, format_batches
@@ -53,7 +53,7 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     """Return the events in time order. Pins and the responder's summary are included only with `complete`."""
     log = facts.log
     events = [Event(*entry) for entry in (*_release_events(facts), *_batch_events(facts), *_fault_events(facts))]
-    events += [Event(alert.at_s, describe_alert(alert.name, alert.message)) for alert in list_pages(log)]
+    events += [Event(alert.at_s, describe_alert(alert.name, alert.message)) for alert in list_distinct_alerts(log)]
     events += [event for record in log.actions for event in _action_events(facts, record, complete=complete)]
     events += [
         Event(remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}", remark.actor or "")
@@ -81,13 +81,13 @@ def describe_alert(name: str, message: str) -> str:
 
 
 def _release_events(facts: IncidentFacts) -> Iterator[_TimedText]:
-    for release in list_releases(facts.log):
+    for release in list_release_events(facts.log):
         yield release.at_s, capitalize(describe_release(facts.log, release))
 
 
 def _fault_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     """Yield the faults of the first batch that had any. Another section reports whether they recurred."""
-    for batch in facts.faulted_batches[:1]:
+    for batch in facts.batches_with_injected_faults[:1]:
         for fault in batch.truth.faults:
             yield batch.began_s + fault.after_s, f"Fault: {fault.text}"
 

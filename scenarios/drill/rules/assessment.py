@@ -1,18 +1,12 @@
-"""Assesses each change by a drill's trainee, for example as helpful or needless, under version 2 of the scoring rules.
+"""Classifies each change that the trainee made to the service, under version 2 of the scoring rules.
 
-A *change* is a new setting value (`fencing=on`) or a restart (`restart=w1`). The drill about a faulty Raft cluster (the
-lab drill) also has *repairs*: changes that take time, and succeed only after a correct diagnosis.
+A change is a new setting value (`fencing=on`) or a restart (`restart=w1`). `Assessment` lists the classes, such as
+helpful and needless. The decision draws on two sources:
 
-A *batch* is one run of the service's workload. Its *impact* measures its violations and unserved requests. It is
-*clean* if it has no violations and serves enough requests. The service has *recovered* if the drill ends with a streak
-of clean batches.
+- The drill's `Rubric`, which lists the known fixes and the changes that are known to be helpful, harmful or neutral.
+- The impact in the batches (runs of the service's workload) before and after the change.
 
-An assessment draws on two sources:
-- The drill's `Rubric` lists the changes that are known to be helpful, harmful or neutral. It also lists the *known
-  fixes*, each a set of changes that together end the incident.
-- The batches before and after the change show whether the impact fell or rose.
-
-A change that may have contributed to the recovery is never assessed as needless.
+Invariant: a change that may have contributed to the recovery is never assessed as needless.
 """
 
 from __future__ import annotations
@@ -26,22 +20,23 @@ from scenarios.drill.log import DrillLog
 from scenarios.drill.recovery import clean_streak_start_s
 from scenarios.drill.rules.impact import relative_impact
 from scenarios.drill.score import AssessedChange, Assessment
+from scenarios.drill.setting_change import SettingChange, setting_name
 
 # Thresholds for the impact after a change, divided by the impact before it. The margin for an increase is wider,
 # because violation counts vary.
 IMPROVED_IMPACT_RATIO_MAX = 0.8
 WORSENED_IMPACT_RATIO_MIN = 1.5
 _ASSESSMENT_BY_OUTCOME = {
-    ActionOutcome.WAS_DOWN: Assessment.HELPFUL,
+    ActionOutcome.RESTARTED_DOWN_PROCESS: Assessment.HELPFUL,
     ActionOutcome.REPAIRED: Assessment.HELPFUL,
     ActionOutcome.WRONG_REPAIR: Assessment.WRONG_REPAIR,
 }
-# The assessments of changes that can end an incident.
-_USEFUL_ASSESSMENTS = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)
+# A repeated change can end an incident too: the trainee may have applied the fix, undone it and applied it again.
+_ASSESSMENTS_OF_POSSIBLE_FIXES = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)
 
 
 def is_change(record: ActionRecord) -> bool:
-    """Return whether an action changes the service. An unfinished repair does not."""
+    """Return whether an action changed a setting or restarted a process, and took effect before the drill ended."""
     return record.action.verb in (Verb.MITIGATE, Verb.RESTART) and not record.is_unfinished
 
 
@@ -54,19 +49,19 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
     )
 
 
-def mitigated_at(log: DrillLog) -> float | None:
+def mitigation_time_s(log: DrillLog) -> float | None:
     """Return when the change that ended the incident took effect, in seconds since the drill started.
 
     Return None if the service did not recover.
     """
-    since_s = clean_streak_start_s(log.valid_affected)
+    since_s = clean_streak_start_s(log.valid_affected_batches)
     if since_s is None:
         return None
-    last_impact_s = max((batch.began_s for batch in log.valid_affected if batch.began_s < since_s), default=0.0)
+    last_impact_s = max((batch.began_s for batch in log.valid_affected_batches if batch.began_s < since_s), default=0.0)
     useful = [
         log.actions[change.action].effective_s
         for change in assess_changes(log)
-        if change.assessment in _USEFUL_ASSESSMENTS
+        if change.assessment in _ASSESSMENTS_OF_POSSIBLE_FIXES
     ]
     before = [at_s for at_s in useful if last_impact_s <= at_s <= since_s]
     during = [at_s for at_s in useful if since_s < at_s <= _batch_end_s(log, since_s)]
@@ -76,7 +71,7 @@ def mitigated_at(log: DrillLog) -> float | None:
 
 
 def _batch_end_s(log: DrillLog, began_s: float) -> float:
-    return next(batch.ended_s for batch in log.valid_affected if batch.began_s == began_s)
+    return next(batch.ended_s for batch in log.valid_affected_batches if batch.began_s == began_s)
 
 
 def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]) -> Assessment:
@@ -90,7 +85,7 @@ def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequenc
         return Assessment.NEEDLESS  # nothing was wrong yet
     change = _format_change(record)
     if change in log.rubric.harmful and not any(
-        batch.clean and change in _changes_in_force(log, batch.began_s) for batch in log.valid_affected
+        batch.clean and change in _changes_in_force(log, batch.began_s) for batch in log.valid_affected_batches
     ):
         return Assessment.HARMFUL
     if change in log.rubric.helpful or _did_reduce_impact(log, record) or _may_belong_to_fix(log, change):
@@ -103,7 +98,11 @@ def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequenc
 def _assess_previously_used_value(
     log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]
 ) -> Assessment | None:
-    """Assess a return to a setting's earlier value as a rollback or a repeat. Return None for a new value."""
+    """Assess a value that the setting has had before. Return None for a new value.
+
+    Undoing a release or an earlier change is a rollback. Entering the same change again, or the current value, is a
+    repeat.
+    """
     name, _, value = record.action.argument.partition("=")
     own = [
         other.action.argument
@@ -119,13 +118,14 @@ def _assess_previously_used_value(
     return Assessment.ROLLBACK if own or was_released else Assessment.REPEATED
 
 
-def _format_change(record: ActionRecord) -> str:
+def _format_change(record: ActionRecord) -> SettingChange:
     argument = record.action.argument
     return f"restart={argument}" if record.action.verb == Verb.RESTART else argument
 
 
 def _changes_between(log: DrillLog, from_s: float, to_s: float) -> list[ActionRecord]:
-    """Return the changes that took effect in a period, except for repairs that followed a wrong diagnosis."""
+    """Return the changes that took effect in a period."""
+    # A repair that followed a wrong diagnosis changed nothing.
     return [
         record
         for record in log.actions
@@ -133,12 +133,12 @@ def _changes_between(log: DrillLog, from_s: float, to_s: float) -> list[ActionRe
     ]
 
 
-def _changes_in_force(log: DrillLog, at_s: float) -> set[str]:
+def _changes_in_force(log: DrillLog, at_s: float) -> set[SettingChange]:
     """Return the trainee's restarts so far, and the latest change of each setting."""
     latest: dict[str, str] = {}
     for record in _changes_between(log, 0.0, at_s):
         change = _format_change(record)
-        latest[change if record.action.verb == Verb.RESTART else change.partition("=")[0]] = change
+        latest[change if record.action.verb == Verb.RESTART else setting_name(change)] = change
     return {*latest.values()}
 
 
@@ -150,7 +150,7 @@ def _has_known_fix(log: DrillLog, at_s: float) -> bool:
 
 def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResult, BatchResult] | None:
     """Return the incident's last batch before a change and its first batch after it, or None if either is missing."""
-    affected = log.valid_affected
+    affected = log.valid_affected_batches
     # If the change was made during the incident's first batch, that batch counts as the one before the change.
     before = [batch for batch in affected if batch.ended_s <= record.at_s] or affected[:1]
     after = [batch for batch in affected if batch.began_s >= record.effective_s]
@@ -185,15 +185,15 @@ def _did_increase_impact(log: DrillLog, record: ActionRecord) -> bool:
     return more_violations or after.served * WORSENED_IMPACT_RATIO_MIN < before.served
 
 
-def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
+def _may_belong_to_fix(log: DrillLog, change: SettingChange) -> bool:
     """Return whether a setting change may be part of a fix that the rubric does not list."""
-    since_s = clean_streak_start_s(log.valid_affected)
+    since_s = clean_streak_start_s(log.valid_affected_batches)
     if since_s is None or change.startswith("restart="):
         return False
     confirmed_s = _batch_end_s(log, since_s)
     # The change must have been in force at the end of the first clean batch, and no known fix may explain that batch.
     if change not in _changes_in_force(log, confirmed_s) or _has_known_fix(log, confirmed_s):
         return False
-    fix_names = {other.partition("=")[0] for fix in log.rubric.fixes for other in fix}
+    fix_names = {setting_name(other) for fix in log.rubric.fixes for other in fix}
     # A neutral change may help in combination with others. So may another value of a setting that a known fix changes.
-    return change in log.rubric.neutral or change.partition("=")[0] in fix_names
+    return change in log.rubric.neutral or setting_name(change) in fix_names

@@ -1,4 +1,8 @@
-"""TODO."""
+"""Scores the trainee's diagnosis under version 2 of the scoring rules.
+
+Full points need the correct root cause, evidence that supports it, and the correct *detail*. The detail is the answer
+to a question that only the logs can settle, such as "w1" for "Which worker was paused?".
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from scenarios.drill.score import DIAGNOSIS_PART, AssessedPin, Deduction, Reason
 
 DETAIL_POINTS = 10  # of the diagnosis points
 # The share of the diagnosis points that is lost if no evidence supports the correct root cause.
-UNSUPPORTED_DIAGNOSIS_LOSS = 1 / 2
+UNSUPPORTED_DIAGNOSIS_LOST_SHARE = 1 / 2
 
 
 def is_root_cause_correct(log: DrillLog) -> bool:
@@ -27,7 +31,7 @@ def last_detail_answer(log: DrillLog) -> str:
 
 def list_accepted_details(log: DrillLog) -> tuple[str, ...]:
     """Return the details that are accepted as correct; empty if the drill does not score a detail."""
-    if log.is_basic_script or not log.rubric.detail_question:
+    if log.is_v1_script or not log.rubric.detail_question:
         return ()
     # The detail can differ between batches (runs of the service's workload). Accepting those of all batches would let
     # almost any guess pass. So only these batches count: the first one with a detail, the running and the last
@@ -50,7 +54,7 @@ def is_detail_correct(log: DrillLog) -> bool | None:
 
 
 def diagnosis_deductions(log: DrillLog, max_points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
-    """Yield the loss for a missing or wrong root cause, or else the losses for its detail and its evidence."""
+    """Yield the deduction for a missing or wrong root cause, or else those for its detail and its evidence."""
     if last_diagnosis(log.actions) is None:
         yield Deduction(Reason.NO_DIAGNOSIS, max_points, "no diagnosis", DIAGNOSIS_PART)
         return
@@ -62,11 +66,11 @@ def diagnosis_deductions(log: DrillLog, max_points: float, pins: Sequence[Assess
         max_points -= DETAIL_POINTS
         yield _detail_deduction(log)
     if not supports_diagnosis(log, pins):
-        is_buried = any(pin.relevant and (log.is_basic_script or LineId.parse(pin.target)) for pin in pins)
+        is_buried = any(pin.relevant and (log.is_v1_script or LineId.parse(pin.target)) for pin in pins)
         flaw = "too many irrelevant log lines are pinned" if is_buried else "no relevant log line is pinned"
         text = f"correct root cause, but {flaw}"
         yield Deduction(
-            Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_DIAGNOSIS_LOSS * max_points, text, DIAGNOSIS_PART, index
+            Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_DIAGNOSIS_LOST_SHARE * max_points, text, DIAGNOSIS_PART, index
         )
 
 

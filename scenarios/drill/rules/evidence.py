@@ -35,7 +35,7 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
     """Return the share of the evidence points: the precision of the pins, reduced if too few are relevant."""
     if not pins:
         return 0.0
-    if log.is_basic_script:  # it can pin only files
+    if log.is_v1_script:  # it can pin only files
         return min(sum(pin.relevant for pin in pins), RELEVANT_LINES_COUNTED_MAX) / len(pins)
     relevant = sum(1.0 if LineId.parse(pin.target) else FILE_PIN_WEIGHT for pin in pins if pin.relevant)
     needed = min(RELEVANT_LINES_REQUIRED, _relevant_line_count(log) or RELEVANT_LINES_REQUIRED)
@@ -44,8 +44,8 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
     """Return whether the pins include a relevant line and few irrelevant ones. The limit discourages guessing."""
-    if log.is_basic_script:
-        # Such a script can pin only files, so a relevant file is enough.
+    if log.is_v1_script:
+        # A script for version 1 can pin only files, so a relevant file is enough.
         return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
     has_relevant_line = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
     return has_relevant_line and sum(not pin.relevant for pin in pins) < RELEVANT_LINES_COUNTED_MAX
@@ -67,6 +67,7 @@ def _is_relevant(log: DrillLog, pin: str) -> bool:
 
 
 def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+    """Yield the deduction from the `points` that are available for evidence."""
     lost = points * (1 - evidence_share(log, pins))
     if not pins:
         yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
@@ -74,7 +75,7 @@ def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin
     text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
     target = (
         f"at most {RELEVANT_LINES_COUNTED_MAX} files"
-        if log.is_basic_script
+        if log.is_v1_script
         else f"{RELEVANT_LINES_REQUIRED} to {RELEVANT_LINES_COUNTED_MAX} log lines"
     )
     text += f" (target: {target}, all relevant)"

@@ -1,11 +1,8 @@
-"""Measures how much customer impact the trainee could have prevented, under version 2 of the scoring rules.
+"""Scores the customer impact of a drill under version 2 of the scoring rules.
 
-A drill runs the service's workload repeatedly, and each run is a batch. A batch's impact is measured against an
-unmitigated batch, one that ran during the incident without any of the trainee's changes. For example, 5 violations
-instead of 10 are a relative impact of 0.5.
-
-The trainee has a target time to mitigate the incident. Batches that start later are called preventable, and their
-impact costs points. More points are lost if the service has not recovered when the drill ends.
+The service's workload runs repeatedly, and each run is a batch. Impact is free while the trainee investigates. It costs
+points only in *late* batches, which start after the first page plus the target time to mitigate. Further points are
+lost if the service has not recovered when the drill ends.
 """
 
 from __future__ import annotations
@@ -24,7 +21,8 @@ from scenarios.drill.targets import target_times
 # partial mitigation from counting as a fix: one double payment per batch is still an incident.
 RELATIVE_IMPACT_MIN = 0.25
 RELATIVE_IMPACT_MAX = 2.0
-# All impact points are lost once preventable batches have run unmitigated for this multiple of the target time.
+# How much late impact costs all points, in multiples of the target time. With a target of 180 s, that is 360 s at a
+# relative impact of 1, or 720 s at 0.5.
 IMPACT_BUDGET_FACTOR = 2
 
 
@@ -36,20 +34,24 @@ def response_start_s(log: DrillLog) -> float:
 
 
 def relative_impact(log: DrillLog, batch: BatchResult) -> float:
-    """Return a batch's violations relative to an unmitigated batch, or its share of unserved work if that is larger."""
-    return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+    """Return a batch's impact, where 1 is as bad as a batch without any mitigation.
+
+    For example, 5 violations instead of 10 give 0.5. So does serving only half of the requests. The worse measure
+    counts.
+    """
+    return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)
 
 
-def preventable_batches(log: DrillLog) -> list[BatchResult]:
+def list_late_batches(log: DrillLog) -> list[BatchResult]:
     """Return the incident's batches that started after the target time to mitigate."""
     start_s = response_start_s(log)
     allowed_s = target_times(log).recovery_s
-    return [batch for batch in log.valid_affected if log.elapsed_s(start_s, batch.began_s) >= allowed_s]
+    return [batch for batch in log.valid_affected_batches if log.elapsed_s(start_s, batch.began_s) >= allowed_s]
 
 
-def late_impact_loss(log: DrillLog) -> float:
-    """Return the share of the impact points that the preventable batches cost. It can exceed 1."""
-    counted = [batch for batch in preventable_batches(log) if not batch.clean]
+def _late_impact_share(log: DrillLog) -> float:
+    """Return the share of the points that the late batches cost. It can exceed 1."""
+    counted = [batch for batch in list_late_batches(log) if not batch.clean]
     next_start_s = {batch.began_s: following.began_s for batch, following in pairwise(log.batches)}
     impact_s = sum(
         max(RELATIVE_IMPACT_MIN, relative_impact(log, batch))
@@ -59,29 +61,31 @@ def late_impact_loss(log: DrillLog) -> float:
     return impact_s / (IMPACT_BUDGET_FACTOR * target_times(log).recovery_s)
 
 
-def ongoing_impact_loss(log: DrillLog) -> float:
-    """Return the share of the impact points that is lost because the service has not recovered, or 0 if it has.
+def _unrecovered_share(log: DrillLog) -> float:
+    """Return the share of the points that is lost because the service has not recovered, or 0 if it has.
 
     The impact of the last batch is assumed to continue.
     """
-    affected = log.valid_affected
+    affected = log.valid_affected_batches
     if clean_streak_start_s(affected) is not None:
         return 0.0
     return max(RELATIVE_IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0
 
 
 def measure_customer_impact(log: DrillLog) -> CustomerImpact:
-    batches = preventable_batches(log)
-    if not batches and clean_streak_start_s(log.valid_affected) is None:
-        batches = log.valid_affected[-1:]  # its impact is assumed to continue
+    """Summarize the impact for the `Score`. Without late batches, an unrecovered drill is judged by its last batch."""
+    batches = list_late_batches(log)
+    if not batches and clean_streak_start_s(log.valid_affected_batches) is None:
+        batches = log.valid_affected_batches[-1:]  # its impact is assumed to continue
     shares = [relative_impact(log, batch) for batch in batches]
-    violations = sum(batch.violations for batch in log.valid_affected)
+    violations = sum(batch.violations for batch in log.valid_affected_batches)
     return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
 
 
 def impact_deductions(log: DrillLog, points: float) -> Iterator[Deduction]:
-    late = round(points * min(1.0, late_impact_loss(log)), 1)
+    """Yield the deductions from the `points` that are available for customer impact."""
+    late = round(points * min(1.0, _late_impact_share(log)), 1)
     text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
-    yield Deduction(Reason.CONTINUED_IMPACT, late, text, IMPACT_PART)
-    ongoing = min(points - late, points * ongoing_impact_loss(log))
-    yield Deduction(Reason.ONGOING_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)
+    yield Deduction(Reason.LATE_IMPACT, late, text, IMPACT_PART)
+    ongoing = min(points - late, points * _unrecovered_share(log))
+    yield Deduction(Reason.UNRECOVERED_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)

@@ -1,4 +1,8 @@
-"""TODO."""
+"""Scores how quickly the trainee responded to the page, under version 2 of the scoring rules.
+
+Acknowledging, mitigating, setting the severity and posting status updates each have a target time (see
+`scenarios.drill.targets`). A late response loses some of its points, and a missing one loses all of them.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from itertools import pairwise
 from scenarios.drill.action_records import action_times_s
 from scenarios.drill.actions import Verb
 from scenarios.drill.log import DrillLog
-from scenarios.drill.rules.assessment import mitigated_at
+from scenarios.drill.rules.assessment import mitigation_time_s
 from scenarios.drill.rules.diagnosis import is_root_cause_correct
 from scenarios.drill.rules.impact import response_start_s
 from scenarios.drill.score import (
@@ -38,7 +42,7 @@ def measure_response_times(log: DrillLog) -> ResponseTimes:
         page_s=round(start_s, 1) if log.alerts else None,
         acknowledge_s=elapsed(acked_s),
         diagnose_s=elapsed(diagnosed_s, start_s if acked_s is None else acked_s),
-        recover_s=elapsed(mitigated_at(log)),
+        recover_s=elapsed(mitigation_time_s(log)),
         severity_s=elapsed(min(action_times_s(log.actions, Verb.SEVERITY), default=None)),
         update_s=elapsed(min(action_times_s(log.actions, Verb.UPDATE), default=None)),
     )
@@ -63,7 +67,7 @@ def ack_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterat
 
 
 def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
-    if log.is_basic_script or not log.alerts:
+    if log.is_v1_script or not log.alerts:
         return
     targets = target_times(log)
     part = COMMUNICATION_PART
@@ -85,6 +89,7 @@ def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[De
 def _late_deduction(
     code: Reason, part: str, max_points: float, event: str, elapsed_s: float, target_s: float
 ) -> Deduction:
+    """Return the deduction for a response that took `elapsed_s`. It has 0 points if the response was on time."""
     lost = max_points * (1 - score_for_time(elapsed_s, target_s))
     return Deduction(code, lost, f"{event} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
 
@@ -92,7 +97,7 @@ def _late_deduction(
 def _longest_update_gap_s(log: DrillLog) -> float:
     """Return the longest time without a status update between the page and the mitigation."""
     updates = action_times_s(log.actions, Verb.UPDATE)
-    recovered_s = mitigated_at(log)
+    recovered_s = mitigation_time_s(log)
     # If the first update came after the mitigation, the gap lasts until that update.
     end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)
     moments = [response_start_s(log), *(at_s for at_s in updates if at_s < end_s), end_s]

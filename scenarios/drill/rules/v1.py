@@ -1,14 +1,9 @@
 """Version 1 of the drill scoring rules, which applies to drills saved by earlier releases of faultline.
 
+The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page. Impact counts
+only in *late* batches: workload runs that started after the target time to acknowledge.
+
 Do not change these rules: saved drills must keep their scores.
-
-The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
-
-A *batch* is one run of the service's workload. It is:
-- *Affected* if it ran after the incident started.
-- *Preventable* if it is affected and started after the trainee should have acknowledged the page. Only these batches
-  count towards the score for customer impact.
-- *Unmitigated* if it is affected and ran without any mitigation. Its violation count is the reference for the impact.
 """
 
 from __future__ import annotations
@@ -48,13 +43,13 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
     since_s = clean_streak_start_s(affected)
     diagnosis = last_diagnosis(log.actions)
     correct = diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
-    times = _response_times(log, page_s, recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
-    preventable = preventable_batches(log, drill)
-    impact = _customer_impact(log, affected, preventable)
+    times = _response_times(log, page_s, mitigation_time_s(log), diagnosis.at_s if diagnosis and correct else None)
+    late_batches = list_late_batches(log, drill)
+    impact = _customer_impact(log, affected, late_batches)
     evidence_files = tuple({file for batch in affected for file in batch.evidence_files})
     shares = {
-        # No points if the drill ended unrecovered before any batch was preventable.
-        IMPACT_PART: 1 - min(1.0, impact.preventable_share) if preventable or since_s is not None else 0.0,
+        # No points if the drill ended unrecovered before any batch was late.
+        IMPACT_PART: 1 - min(1.0, impact.late_relative_impact) if late_batches or since_s is not None else 0.0,
         RECOVERY_PART: score_for_time(
             times.recover_s, RECOVERY_TARGET_FACTOR * drill.target_recover_s * log.target_multiplier
         ),
@@ -102,33 +97,33 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
     return None if at_s is None else round(max(0.0, at_s - since_s), 1)
 
 
-def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
-    """Return the valid batches that were preventable. If no alert fired, every affected batch was."""
+def list_late_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
+    """Return the incident's valid batches that started late. If no alert fired, return all of them."""
     from_s = log.alerts[0].at_s + drill.target_detect_s * log.target_multiplier if log.alerts else 0.0
     return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 
 
 def _customer_impact(
-    log: DrillLog, affected_batches: Sequence[BatchResult], preventable: Sequence[BatchResult]
+    log: DrillLog, affected_batches: Sequence[BatchResult], late_batches: Sequence[BatchResult]
 ) -> CustomerImpact:
-    """Compute the mean impact of the batches in `preventable`.
+    """Compute the mean impact of the late batches.
 
     A batch's impact is the larger of its violation count relative to an unmitigated batch, and the share of its
     expected work that it did not complete.
     """
     shares = [
-        max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
-        for batch in preventable
+        max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)
+        for batch in late_batches
     ]
     count = sum(batch.violations for batch in affected_batches)
     return CustomerImpact(count, log.unmitigated_violations, round(sum(shares) / len(shares), 3) if shares else 0.0)
 
 
-def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return the time of the setting change that led to recovery, or None if the service has not recovered."""
-    if clean_streak_start_s(affected_batches) is None:
+def mitigation_time_s(log: DrillLog) -> float | None:
+    """Return when the trainee made the setting change that led to recovery; None if the service has not recovered."""
+    if clean_streak_start_s(log.valid_affected_batches) is None:
         return None
-    first = final_clean_streak(affected_batches)[0]
+    first = final_clean_streak(log.valid_affected_batches)[0]
     # Use the last change before the first clean batch ended. Without any change, use the start of that batch.
     return max(
         (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),

@@ -1,16 +1,8 @@
 """Scores a drill under version 2 of the scoring rules, which rewards investigating before changing the service.
 
-The 100 points are divided into the parts in `MAX_POINTS`. Each loss of points is a `Deduction` of one of two kinds. A
-shortfall reduces one part: a late acknowledgement costs some of the 5 acknowledgement points, for example. A penalty,
-such as the cost of a hint, reduces the total.
-
-The trainee shows an understanding of the incident in three ways:
-
-- By choosing the correct root cause.
-- By giving the detail, a fact that only the logs show, such as the affected node.
-- By pinning (marking as evidence) log lines that support the diagnosis.
-
-`docs/drill-scoring.md` states the rules for trainees.
+The 100 points are divided into the parts in `MAX_POINTS`, and a sibling module computes each part's deductions.
+Penalties, such as the cost of a hint, are then subtracted from the total. `docs/drill-scoring.md` states the rules for
+trainees.
 
 Invariant: the score depends only on the log. Once released, these rules do not change; a change needs a new version.
 """
@@ -71,14 +63,14 @@ MAX_POINTS = {
 }
 # The parts for a drill run by a script with only the commands of version 1. Such a script sets no severity and posts no
 # status updates, so the communication points move to the diagnosis.
-BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
+V1_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 # The share of the impact and recovery points that is lost if the trainee fixed the incident without understanding it.
-UNEXPLAINED_FIX_LOSS = 2 / 3
+UNEXPLAINED_FIX_LOST_SHARE = 2 / 3
 
 
 def score_drill(log: DrillLog) -> Score:
     """Grade a drill."""
-    max_points = BASIC_SCRIPT_MAX_POINTS if log.is_basic_script else MAX_POINTS
+    max_points = V1_SCRIPT_MAX_POINTS if log.is_v1_script else MAX_POINTS
     times = measure_response_times(log)
     pins = assess_pins(log)
     changes = assess_changes(log)
@@ -103,8 +95,8 @@ def score_drill(log: DrillLog) -> Score:
         impact=measure_customer_impact(log),
         diagnosis=diagnosis.action.argument if diagnosis else "",
         is_diagnosis_correct=is_root_cause_correct(log),
-        recovered=clean_streak_start_s(log.valid_affected) is not None,
-        unscored_reason=unscored_reason(log, log.valid_affected),
+        recovered=clean_streak_start_s(log.valid_affected_batches) is not None,
+        unscored_reason=unscored_reason(log, log.valid_affected_batches),
         hints=sum(penalty.code == Reason.HINT for penalty in penalties),
         diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
         max_points=dict(max_points),
@@ -125,7 +117,8 @@ def _round_deductions(*deductions: Deduction) -> list[Deduction]:
 
 
 def _explain_incomparability(log: DrillLog) -> str:
-    if log.is_basic_script:
+    """Return why the score cannot be compared with those of other trainees, or "" if it can."""
+    if log.is_v1_script:
         return (
             "evidence lines, diagnosis detail, severity and status updates were not scored, because the script uses "
             "none of them"
@@ -136,14 +129,18 @@ def _explain_incomparability(log: DrillLog) -> str:
 def _unexplained_fix_penalty(
     log: DrillLog, points_by_part: dict[str, float], pins: Sequence[AssessedPin]
 ) -> Iterator[Deduction]:
-    """Yield a penalty if the trainee missed the root cause, or both missed the detail and lacks supporting pins."""
+    """Yield a penalty if the trainee did not show an understanding of the incident. That is the case if:
+
+    - The root cause is wrong or missing, or
+    - The detail question was not answered correctly, and no pinned evidence supports the diagnosis.
+    """
     if not is_root_cause_correct(log):
         missing = "the correct root cause"
     elif is_detail_correct(log) is False and not supports_diagnosis(log, pins):
         missing = "the correct detail or supporting evidence"
     else:
         return
-    lost = UNEXPLAINED_FIX_LOSS * (points_by_part[IMPACT_PART] + points_by_part[RECOVERY_PART])
+    lost = UNEXPLAINED_FIX_LOST_SHARE * (points_by_part[IMPACT_PART] + points_by_part[RECOVERY_PART])
     yield Deduction(
         Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points reduced by two thirds: the diagnosis lacks {missing}"
     )

@@ -83,7 +83,7 @@ class LoadSampledSession(FakeSession):
     """A session in which each batch lasts until three load samples have been taken."""
 
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
-        measure = self.required_scale
+        measure = self.load_probes.measure_required_scale
         loop = asyncio.get_running_loop()
         may_finish = self.driver.may_finish = asyncio.Event()
         samples = count(1)
@@ -93,8 +93,8 @@ class LoadSampledSession(FakeSession):
                 loop.call_soon_threadsafe(may_finish.set)
             return measure()
 
-        self.required_scale = sample
+        self.load_probes.measure_required_scale = sample
         try:
             return await super()._run_batch_and_sample_load(batch)
         finally:
-            self.required_scale = measure
+            self.load_probes.measure_required_scale = measure

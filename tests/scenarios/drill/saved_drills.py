@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.effects import load_shipped
+from scenarios.drill.effects import read_shipped
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.history import FORMAT, SavedDrill
@@ -15,7 +15,7 @@ from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
 from scenarios.drill.releases import baseline_uses_fixed_variant
 from scenarios.drill.rubric import build_rubric
-from scenarios.drill.scoring import CURRENT_RULES, score_drill
+from scenarios.drill.scoring import CURRENT_RULES_VERSION, score_drill
 from scenarios.records.outcome import AlertFired
 
 BATCH_INTERVAL_S = 20.0
@@ -45,8 +45,8 @@ def build_drill(
 ) -> SavedDrill:
     """Build a drill with one character per batch: `.` baseline, `✖` impacted, `✓` clean, `½` half served, `!` error."""
     spec = load_drill_spec(slug, 7)
-    plan = replace(plan_drill(spec, 7, 2), releases=())
-    effects = None if slug == LAB else load_shipped(slug)
+    plan = replace(plan_drill(spec, 7, 2), decoys=())
+    effects = None if slug == LAB else read_shipped(slug)
     actions = []
     for after_s, verb, argument in commands:
         action = DrillAction(verb, argument)
@@ -63,7 +63,9 @@ def build_drill(
         batches.append(_build_batch(index + 1, state, began_s, settings))
     alerts = (AlertFired("CustomerErrors", PAGE_S, 15, "errors: 15"),) if "✖" in pattern else ()
     rubric = build_rubric(spec, plan.level, effects)
-    log = DrillLog(plan, tuple(batches), tuple(actions), alerts, VIOLATIONS, rules=CURRENT_RULES, rubric=rubric)
+    log = DrillLog(
+        plan, tuple(batches), tuple(actions), alerts, VIOLATIONS, rules_version=CURRENT_RULES_VERSION, rubric=rubric
+    )
     return SavedDrill(FORMAT, at_s, True, log, score_drill(log, spec.drill), True, trainee, spec, effects)
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_specs
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.incident_driver import parts_omitted_in_baseline
+from scenarios.drill.incident_driver import spec_sections_omitted_in_baseline
 from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import replay_alerts
@@ -32,11 +32,11 @@ def test_only_an_affected_batch_pages(card: IncidentSpec, seed: int, real_runs: 
     def records(batch: int, variant: str, without: tuple[str, ...] = ()) -> Records:
         return Records(Path(real_runs.outcome(card.slug, variant, without=without, seed=seeds[batch]).run_dir))
 
-    first = records(0, before, parts_omitted_in_baseline(card))
+    first = records(0, before, spec_sections_omitted_in_baseline(card))
     plain = [replace(alert, against="") for alert in card.drill.alert_rules]
     usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in replay_alerts(plain, first)}
     batches = {
-        "quiet": records(1, before, parts_omitted_in_baseline(card)),
+        "quiet": records(1, before, spec_sections_omitted_in_baseline(card)),
         "struck": records(2, "broken"),
         "cured": records(3, "canonical"),
     }

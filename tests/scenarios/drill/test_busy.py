@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill import session
+from scenarios.drill import host_load
 from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import create_session, plan_drill
@@ -33,10 +33,10 @@ CARD = load_incident("stale-lock-holder").spec
 async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     pace: Callable[[int], float], scale: float, busy: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3), scale=scale)
     samples = count(1)
-    drill.required_scale = lambda: pace(next(samples))
+    drill.load_probes.measure_required_scale = lambda: pace(next(samples))
     await drill.run()
     assert {batch.host_overloaded for batch in drill.batches} == {busy}
     assert [batch.number for batch in drill.batches][:2] == ([1, 1] if busy else [1, 2])
@@ -61,9 +61,9 @@ async def test_failure_of_a_measured_fix_on_a_busy_host_is_not_scored(
     is_overloaded: bool,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3))
-    drill.core_share = lambda: core_share
+    drill.load_probes.measure_core_share = lambda: core_share
     drill.is_measured_fix = lambda settings: has_fix
     drill.perform(DrillAction(Verb.MITIGATE, "fencing=on"))
     default_result = drill.driver.result

@@ -68,8 +68,8 @@ def test_resumed_drill_of_rules_1_asks_for_no_detail(tmp_path: Path) -> None:
     assert claimed is not None
     session = interactive_session()
     assert session.detail_question
-    session.resume(replace(claimed, log=replace(claimed.log, rules=1, rubric=Rubric())))
-    assert (session.log().rules, session.detail_question) == (1, "")
+    session.restore(replace(claimed, log=replace(claimed.log, rules_version=1, rubric=Rubric())))
+    assert (session.log().rules_version, session.detail_question) == (1, "")
 
 
 def test_resumed_team_drill_keeps_its_team(tmp_path: Path) -> None:
@@ -79,7 +79,7 @@ def test_resumed_team_drill_keeps_its_team(tmp_path: Path) -> None:
     claimed = claim_checkpoint(tmp_path, 7)
     assert claimed is not None
     session = interactive_session()
-    session.resume(claimed)
+    session.restore(claimed)
     assert session.team.members == (commander,)
 
 
@@ -101,7 +101,7 @@ async def test_resume_reruns_the_lost_batch_with_the_same_settings(tmp_path: Pat
     before = claim_checkpoint(tmp_path, 7)
     assert before is not None
     shift = interactive_session()
-    shift.resume(before)
+    shift.restore(before)
     assert shift.settings["fencing"] == "on"
     assert 99 <= shift.journal.now_s() < 100
     shift.listeners.append(
@@ -122,8 +122,8 @@ def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
     for at_s, said in ((0.0, False), (100.0, True)):
         log = replace(before.log, actions=(*before.log.actions, ActionRecord(at_s, DrillAction("over"))))
         shift = interactive_session()
-        shift.resume(ClaimedCheckpoint(before.file, log, before.resume_state, before.blind))
-        assert shift.resolve_requested is said
+        shift.restore(ClaimedCheckpoint(before.file, log, before.resume_state, before.blind))
+        assert shift.has_accepted_resolve is said
 
 
 def test_unresumed_drill_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -167,7 +167,7 @@ def test_drill_without_a_finished_batch_is_not_reported(tmp_path: Path, monkeypa
     before = claim_checkpoint(tmp_path, None)
     assert before is not None
     shift = interactive_session()
-    shift.resume(before)
+    shift.restore(before)
     assert (shift.batches, shift.current_batch) == ([], None)
     monkeypatch.setattr(history.time, "time", lambda: drill.resumable_until_s)
     assert load_all(tmp_path) == ([], [])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.actions import VERBS, command_name, parse_action
+from scenarios.drill.actions import VERBS, parse_action, to_display_name
 from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.plan import plan_incident_drill
 
@@ -33,9 +33,9 @@ def test_next_words_are_offered(text: str, offered: tuple[str, ...]) -> None:
 
 
 def test_every_action_is_offered_and_explained() -> None:
-    assert {*map(command_name, VERBS)} <= {*complete_line("", CARD, PLAN, (), ())}
+    assert {*map(to_display_name, VERBS)} <= {*complete_line("", CARD, PLAN, (), ())}
     for verb in VERBS:
-        assert explain_line(verb, CARD, PLAN)[0].startswith(command_name(verb))
+        assert explain_line(verb, CARD, PLAN)[0].startswith(to_display_name(verb))
 
 
 def test_preview_shows_the_parsed_command_or_the_error() -> None:

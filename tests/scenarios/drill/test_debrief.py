@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
-from scenarios.drill.debrief.observed_effects import ObservedEffect, measure_effects
+from scenarios.drill.debrief.observed_effects import ObservedEffect, list_observed_effects
 from scenarios.drill.debrief.score_breakdown import describe_impact
 from scenarios.drill.debrief.timeline import build_timeline
-from scenarios.drill.releases import Release
+from scenarios.drill.releases import Decoy
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 
@@ -38,7 +38,7 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
     )
     played = log("..✖✓", (4, "set", "lock=raft"))
     batches = tuple(replace(batch, settings=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
-    plan = replace(played.plan, releases=(Release(1, "ttl_ms=900"),))
+    plan = replace(played.plan, decoys=(Decoy(1, "ttl_ms=900"),))
     told = [
         (at_s, text) for at_s, text in build_timeline(replace(played, batches=batches, plan=plan)) if "release" in text
     ]
@@ -57,7 +57,7 @@ def test_a_wrong_answer_is_explained() -> None:
 def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
     """Batches begin every 20 s and last 5; the page comes at 42 s."""
     played = log("..✖✖✓✓", (24, "set", "ttl_ms=2000"), (25, "set", "fencing=on"), (90, "set", "lock=raft"))
-    assert measure_effects(played) == [
+    assert list_observed_effects(played) == [
         ObservedEffect(("ttl_ms=2000", "fencing=on"), 10, 0),
         ObservedEffect(("lock=raft",), 0, None),
     ]
@@ -87,8 +87,8 @@ def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
     crew = replace(played.actions[0], delayed_until_s=65.0)
-    assert [one.violations_after for one in measure_effects(played)] == [10]
-    assert [one.violations_after for one in measure_effects(replace(played, actions=(crew,)))] == [0]
+    assert [one.violations_after for one in list_observed_effects(played)] == [10]
+    assert [one.violations_after for one in list_observed_effects(replace(played, actions=(crew,)))] == [0]
 
 
 def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
@@ -103,7 +103,10 @@ def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
 def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
     """The fix applies to the batch at 80 s, and the second change is made while that batch runs."""
     played = log("..✖✖✓✓", (25, "set", "fencing=on"), (40, "set", "lock=raft"))
-    assert measure_effects(played) == [ObservedEffect(("fencing=on",), 10, 0), ObservedEffect(("lock=raft",), 0, 0)]
+    assert list_observed_effects(played) == [
+        ObservedEffect(("fencing=on",), 10, 0),
+        ObservedEffect(("lock=raft",), 0, 0),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -127,5 +130,5 @@ def test_impact_is_split_at_the_target_time(verdicts: str, expected: str) -> Non
 def test_late_impact_is_reported_even_if_its_scored_share_rounds_to_zero() -> None:
     played = replace(log("..✖✖✖✓✓", *CURE), unmitigated_violations=100_000)
     score = score_drill(played, CARD.drill)
-    assert score.impact.preventable_share == 0
+    assert score.impact.late_relative_impact == 0
     assert describe_impact(played, score, CARD.drill).endswith("account for 10 violations")

@@ -16,8 +16,8 @@ from scenarios.drill.effects import (
     find_minimal_fix,
     fixed_settings,
     load_effects,
-    load_shipped,
     read,
+    read_shipped,
     save,
 )
 from scenarios.drill.rating import Rating
@@ -25,7 +25,7 @@ from scenarios.records import Records
 from scenarios.verdict.metrics import evaluate_metric
 from tests.scenarios.synthetic_runs import run_dir
 
-SHIPPED_WITH = [found for card in load_specs() if (found := load_shipped(card.slug)) is not None]
+SHIPPED_WITH = [found for card in load_specs() if (found := read_shipped(card.slug)) is not None]
 UNTOUCHED = Measurement((), "FAIL", 10, 1.0)
 FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
 
@@ -158,6 +158,6 @@ def test_unusable_effects_file_is_reported_and_the_shipped_one_is_used(tmp_path,
     with pytest.raises(error):
         read(tmp_path, FOUND.slug)
     warnings = []
-    assert load_effects(tmp_path, FOUND.slug, warnings.append) == load_shipped(FOUND.slug)
+    assert load_effects(tmp_path, FOUND.slug, warnings.append) == read_shipped(FOUND.slug)
     (warning,) = warnings
     assert warning.startswith(str(path))

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import history
-from scenarios.drill.actions import is_basic_script, parse_action, parse_drill_script
+from scenarios.drill.actions import is_v1_script, parse_action, parse_drill_script
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.ground_truth import GroundTruth
@@ -120,16 +120,16 @@ def test_announcements_do_not_reveal_whether_an_answer_is_right() -> None:
 def test_script_is_basic_without_any_newer_command(text: str, is_basic: bool) -> None:
     script = parse_drill_script(text, "script", SPEC, PLAN.choices)
     session = FakeSession(SPEC, PLAN, script)
-    assert is_basic_script(script) is session.log().is_basic_script is is_basic
+    assert is_v1_script(script) is session.log().is_v1_script is is_basic
     session.interactive = True
-    assert not session.log().is_basic_script
+    assert not session.log().is_v1_script
 
 
 def test_hold_pauses_the_scoring_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     session = FakeSession(SPEC, PLAN)
     for at_s, hold in ((10.0, True), (20.0, True), (70.0, False), (80.0, False), (90.0, True)):
         monkeypatch.setattr(session.journal, "now_s", lambda at_s=at_s: at_s)
-        session.set_hold(hold)
+        session.set_paused(hold)
     monkeypatch.setattr(session.journal, "now_s", lambda: 100.0)
     assert session.log().elapsed_s(0, 100) == 30
 
@@ -154,9 +154,9 @@ def test_resumed_drill_keeps_pins_detail_severity_and_updates() -> None:
     enter(session, "pin ledger/payd again", "detail order-1", "sev1", "update Investigating")
     log = msgspec.json.decode(msgspec.json.encode(session.log()), type=type(session.log()))
     resumed = paged_session()
-    resumed.resume(history.ClaimedCheckpoint(Path("/nowhere"), log, history.ResumeState(1.0, {}), blind=True))
-    assert (resumed.pins, resumed.detail, resumed.severity) == ({"1:ledger/payd:3": TEXTS[2]}, "order-1", 1)
-    assert resumed.updates == session.updates != []
+    resumed.restore(history.ClaimedCheckpoint(Path("/nowhere"), log, history.ResumeState(1.0, {}), blind=True))
+    assert (resumed.pins, resumed.detail_answer, resumed.severity) == ({"1:ledger/payd:3": TEXTS[2]}, "order-1", 1)
+    assert resumed.status_updates == session.status_updates != []
 
 
 def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
@@ -164,8 +164,8 @@ def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
     enter(session, "ack", "pin 1:ledger/payd:1", "diagnose expired_lock", "mitigate ttl_ms 500")
     saved = history.score_and_save(session.log(), SPEC, tmp_path, blind=False, trainee="Ada")
     (loaded,), errors = history.load_all(tmp_path)
-    assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules, errors) == (saved, "Ada", SPEC, 2, [])
+    assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 2, [])
     other = load_incident("gossip-storm").spec.drill
     assert score_drill(loaded.log, other) == saved.score
-    assert history.validate(replace(saved, log=replace(saved.log, rules=3)))
+    assert history.validate(replace(saved, log=replace(saved.log, rules_version=3)))
     assert history.validate(replace(saved, log=replace(saved.log, actions=())))

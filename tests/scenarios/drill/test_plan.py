@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.plan import LEVELS, Plan, plan_incident_drill
-from scenarios.drill.releases import Release
+from scenarios.drill.releases import Decoy
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession
 
@@ -60,20 +60,20 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
         found = plan_incident_drill(card, CARDS, seed, level, harmless=harmless)
         assert plan_incident_drill(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
         quiet = sum(not batch.affected for batch in found.batches)
-        assert {release.setting for release in found.releases} <= {*harmless}
+        assert {decoy.change for decoy in found.decoys} <= {*harmless}
         assert (
-            len({release.setting.partition("=")[0] for release in found.releases})
-            == len(found.releases)
-            == LEVELS[level].max_releases
+            len({decoy.change.partition("=")[0] for decoy in found.decoys})
+            == len(found.decoys)
+            == LEVELS[level].max_decoys
         )
         first = quiet + 1 if card.drill.baseline_variant == "cured" else 2
-        assert all(first <= release.batch <= quiet + 1 for release in found.releases)
+        assert all(first <= decoy.batch <= quiet + 1 for decoy in found.decoys)
         assert plan_incident_drill(card, CARDS, seed, level).choice_texts == found.choice_texts
 
 
 def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None:
     card = load_incident("stale-lock-holder").spec
-    plan = replace(plan_incident_drill(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
+    plan = replace(plan_incident_drill(card, CARDS, 7, 2), decoys=(Decoy(3, "ttl_ms=2000"),))
     shift = FakeSession(card, plan)
     found = []
     for shift.journal.current_batch in plan.batches[1:4]:
@@ -106,6 +106,6 @@ def test_settings_and_values_are_shuffled_by_seed() -> None:
 def test_trigger_is_the_release_whose_rollback_helps_and_its_id_varies_by_seed() -> None:
     spec = load_incident("hll-bad-merge").spec
     plans = [plan_incident_drill(spec, CARDS, seed, 2, helpful=["precision=14"]) for seed in range(5)]
-    assert all(found.trigger_releases == (found.release_id("precision=mixed"),) for found in plans)
-    assert len({found.trigger_releases for found in plans}) == len(plans)
-    assert plan().trigger_releases == ()
+    assert all(found.trigger_release_ids == (found.release_id("precision=mixed"),) for found in plans)
+    assert len({found.trigger_release_ids for found in plans}) == len(plans)
+    assert plan().trigger_release_ids == ()

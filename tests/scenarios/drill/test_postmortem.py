@@ -12,17 +12,17 @@ from msgspec.structs import replace
 
 from scenarios.drill.action_records import ActionOutcome
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief.change_notes import rate_setting
-from scenarios.drill.effects import load_shipped
+from scenarios.drill.debrief.change_notes import look_up_rating
+from scenarios.drill.effects import read_shipped
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem
-from scenarios.drill.postmortem.action_items import FollowUp, list_follow_ups
+from scenarios.drill.postmortem.action_items import PostmortemItem, list_action_items
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
-from scenarios.drill.releases import Release
+from scenarios.drill.releases import Decoy
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.selection import SEEDED_SLUGS
 from scenarios.spec.drill import ActionItem, DrillSpec
@@ -43,9 +43,9 @@ def rows(section: str) -> list[tuple[str, ...]]:
     return [tuple(line[2:-2].split(" | ")) for line in section.splitlines() if line.startswith("|")][2:]
 
 
-def follow_ups(drill: SavedDrill) -> list[FollowUp]:
+def follow_ups(drill: SavedDrill) -> list[PostmortemItem]:
     assert drill.spec is not None
-    return list_follow_ups(IncidentFacts(drill, drill.spec))
+    return list_action_items(IncidentFacts(drill, drill.spec))
 
 
 def with_spec(drill: SavedDrill, **fields: object) -> SavedDrill:
@@ -128,7 +128,9 @@ def test_violations_outside_the_business_unit_are_not_reported_as_no_impact() ->
 
 def test_drill_without_business_units_is_reported_in_violations() -> None:
     drill = build_drill("..✖✖✓✓", GOOD_RESPONSE[0], GOOD_RESPONSE[-2])
-    old = with_log(drill, rules=1, batches=tuple(replace(batch, truth=GroundTruth()) for batch in drill.log.batches))
+    old = with_log(
+        drill, rules_version=1, batches=tuple(replace(batch, truth=GroundTruth()) for batch in drill.log.batches)
+    )
     found = sections(old)
     assert "Total: 34 violations" in found["Impact"]
     assert "severity" not in found["Response times"]
@@ -171,7 +173,9 @@ def test_triggering_releases_are_named_with_their_ids() -> None:
     drill = build_drill("..✖✖", slug="hll-bad-merge")
     before, after = (batch.settings for batch in drill.log.batches[1:3])
     changed = [f"{name}={value}" for name, value in after.items() if before[name] != value]
-    changed = [setting for setting in changed if drill.log.plan.release_id(setting) in drill.log.plan.trigger_releases]
+    changed = [
+        setting for setting in changed if drill.log.plan.release_id(setting) in drill.log.plan.trigger_release_ids
+    ]
     assert changed
     trigger = sections(drill)["Trigger"]
     assert all(f"{drill.log.plan.release_id(setting)}: {setting}" in trigger for setting in changed)
@@ -220,7 +224,7 @@ def test_rolled_back_decoy_release_is_to_be_reconsidered() -> None:
     drill = build_drill("..✖✖", (10, Verb.MITIGATE, "ttl_ms=1000"))
     batches = list(drill.log.batches)
     batches[1:3] = (replace(batch, settings=batch.settings | {"ttl_ms": "2000"}) for batch in batches[1:3])
-    drill = with_log(drill, plan=replace(drill.log.plan, releases=(Release(2, "ttl_ms=2000"),)), batches=tuple(batches))
+    drill = with_log(drill, plan=replace(drill.log.plan, decoys=(Decoy(2, "ttl_ms=2000"),)), batches=tuple(batches))
     assert [(item.done, "ttl_ms=2000" in item.text) for item in follow_ups(drill) if "ttl_ms" in item.text] == [
         (False, True)
     ]
@@ -228,7 +232,7 @@ def test_rolled_back_decoy_release_is_to_be_reconsidered() -> None:
 
 def test_setting_from_a_release_completes_an_item() -> None:
     drill = with_spec(build_drill("..✖✖"), action_items=(ActionItem(text="Renew locks", settings=("watchdog=on",)),))
-    drill = with_log(drill, plan=replace(drill.log.plan, releases=(Release(2, "watchdog=on"),)))
+    drill = with_log(drill, plan=replace(drill.log.plan, decoys=(Decoy(2, "watchdog=on"),)))
     assert follow_ups(drill)[0].done
 
 
@@ -249,7 +253,7 @@ def test_other_value_that_is_a_measured_fix_completes_an_item() -> None:
 def test_recommended_setting_that_is_harmful_alone_is_explained(fields: dict[str, object]) -> None:
     drill = with_spec(build_drill("..✖✖", slug="hll-bad-merge"), **fields)
     assert drill.effects is not None
-    assert rate_setting(drill.effects, "merge=checked")[0] is Rating.WORSENS
+    assert look_up_rating(drill.effects, "merge=checked")[0] is Rating.WORSENS
     (item,) = (item for item in follow_ups(drill) if "merge=checked" in item.settings)
     assert "On its own, merge=checked worsens the impact" in item.text
     assert all(setting in item.text for setting in drill.effects.minimal_fix)
@@ -286,7 +290,7 @@ def test_lab_repair_is_done_only_if_the_crew_found_the_fault(pattern: str, outco
 def test_simulated_drill_has_consistent_action_items_and_times(strategy: str, slug: str) -> None:
     trainee = simulate(STRATEGIES[strategy], slug, 3)
     log = trainee.log()
-    effects = None if slug == LAB else load_shipped(slug)
+    effects = None if slug == LAB else read_shipped(slug)
     drill = SavedDrill(FORMAT, 0.0, True, log, score_drill(log, trainee.spec.drill), True, "", trainee.spec, effects)
     items = follow_ups(drill)
     in_effect = set(map("=".join, trainee.settings.items()))
@@ -295,7 +299,7 @@ def test_simulated_drill_has_consistent_action_items_and_times(strategy: str, sl
             assert item.done == in_effect.issuperset(item.settings)
         for setting in item.settings:
             assert not any(other.text.startswith(f"Revert {setting}:") for other in items)
-            assert rate_setting(effects, setting)[0] is not Rating.WORSENS or f"On its own, {setting}" in item.text
+            assert look_up_rating(effects, setting)[0] is not Rating.WORSENS or f"On its own, {setting}" in item.text
     mitigated_s = IncidentFacts(drill, trainee.spec).mitigated_s
     recover_s = None if mitigated_s is None else round(log.elapsed_s(log.alerts[0].at_s, mitigated_s), 1)
     assert recover_s == drill.score.times.recover_s
@@ -358,7 +362,7 @@ def test_timeline_has_a_row_at_the_time_of_a_delayed_resolution() -> None:
 def test_trigger_text_counts_the_releases_and_each_release_is_labelled(slug: str) -> None:
     drill = build_drill("..✖", slug=slug)
     assert drill.spec is not None
-    if count := len(drill.log.plan.trigger_releases):
+    if count := len(drill.log.plan.trigger_release_ids):
         assert drill.spec.drill.trigger.startswith(("A release ", "Two releases ", "Three releases ")[count - 1])
         assert "another release" not in drill.spec.drill.trigger
     assert all(text.endswith(")") for _, text in rows(sections(drill)["Timeline"]) if text.startswith("Release"))

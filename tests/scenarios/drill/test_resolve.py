@@ -8,14 +8,14 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.console import COMPARISON_NOTICE
+from scenarios.drill.console import RERUN_NOTICE
 from scenarios.drill.factory import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_scoring import log
 
 CARD = load_incident("stale-lock-holder").spec
-PLAN = replace(plan_drill(CARD, 7, 2), releases=())
+PLAN = replace(plan_drill(CARD, 7, 2), decoys=())
 UNTOUCHED = CARD.variant_settings("broken")
 
 
@@ -38,7 +38,7 @@ def paged(verdicts: str) -> FakeSession:
 def test_outcome_of_resolve(verdicts: str, counts: bool, told: str) -> None:
     shift = paged(verdicts)
     shift.perform(DrillAction("over"))
-    assert (shift.resolve_requested, shift.actions[-1].result) == (counts, told)
+    assert (shift.has_accepted_resolve, shift.actions[-1].result) == (counts, told)
 
 
 def test_pending_extra_batch_is_announced() -> None:
@@ -47,12 +47,12 @@ def test_pending_extra_batch_is_announced() -> None:
     shift.journal.is_batch_running = True
     for changed, told in (
         (False, "pending: waiting for the current request batch to confirm recovery"),
-        (True, f"pending: waiting for the current request batch to confirm recovery; {COMPARISON_NOTICE}"),
+        (True, f"pending: waiting for the current request batch to confirm recovery; {RERUN_NOTICE}"),
     ):
         if changed:
             shift.batches[2] = replace(shift.batches[2], settings=UNTOUCHED | {"fencing": "on"})
         shift.perform(DrillAction("over"))
-        assert (shift.needs_comparison, shift.actions[-1].result) == (changed, told)
+        assert (shift.needs_unmitigated_rerun, shift.actions[-1].result) == (changed, told)
 
 
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])
@@ -60,6 +60,6 @@ async def test_last_batch_is_not_rerun_needlessly(declared: bool, played: int) -
     shift = FakeSession(CARD, PLAN)
     shift.driver.result = lambda batch: BatchResult(batch.number, batch.affected, 200.0, 220.0, "ERROR", 0, {}, "")
     shift.journal.batches = [*log("..✖✓✓").batches]
-    shift.console.resolve_requested = declared
+    shift.console.has_accepted_resolve = declared
     await shift._run_batch(PLAN.batches[-1])
     assert len(shift.driver.ran) == played

@@ -74,7 +74,7 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
             part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1
         ]
         lines = [f"diagnose {selection}" for selection in (choice.id, *choice.former_ids, *unambiguous)]
-        assert words in choice.formerly
+        assert words in choice.former_texts
         assert [
             deed.root_cause_id
             for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices, drill.former_choices)

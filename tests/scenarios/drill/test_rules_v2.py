@@ -9,7 +9,7 @@ from scenarios.catalog import load_incident
 from scenarios.drill.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.actions import parse_drill_script
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.effects import load_shipped
+from scenarios.drill.effects import read_shipped
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.log import DrillLog, Pause
@@ -21,7 +21,7 @@ from scenarios.records.outcome import AlertFired
 
 SPEC = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(SPEC, 7, 2)
-RUBRIC = build_rubric(SPEC, 2, load_shipped(SPEC.slug))
+RUBRIC = build_rubric(SPEC, 2, read_shipped(SPEC.slug))
 UNMEASURED = build_rubric(SPEC, 2)
 PAGE_S = 45.0  # in batch 3
 VIOLATIONS = {"x": 10, "h": 5, "1": 1, "X": 20}
@@ -45,7 +45,9 @@ def build_log(affected: str, script: str) -> DrillLog:
         )
     actions = parse_drill_script(script.replace("; ", "\n"), "script", SPEC, PLAN.choices, PLAN.former_choices)
     records = tuple(ActionRecord(PAGE_S + action.at_s, action) for action in actions)
-    return DrillLog(PLAN, tuple(batches), records, (AlertFired("Alert", PAGE_S, 1, ""),), 10, rules=2, rubric=RUBRIC)
+    return DrillLog(
+        PLAN, tuple(batches), records, (AlertFired("Alert", PAGE_S, 1, ""),), 10, rules_version=2, rubric=RUBRIC
+    )
 
 
 def losses(log: DrillLog) -> dict[Reason, float]:
@@ -99,13 +101,13 @@ def test_each_mistake_has_its_cost(mistake: str, expected: dict[Reason, float]) 
 
 def test_late_fix_loses_impact_and_recovery_points_that_later_clean_batches_do_not_restore() -> None:
     script = f"{RESPONSE}; {FINDINGS}; at 190 update Still looking; at 360 mitigate fencing on"
-    expected = {Reason.CONTINUED_IMPACT: 12.5, Reason.LATE_RECOVERY: 10}
+    expected = {Reason.LATE_IMPACT: 12.5, Reason.LATE_RECOVERY: 10}
     assert losses(build_log("x" * 19 + "..", script)) == losses(build_log("x" * 19 + "." * 9, script)) == expected
 
 
 @pytest.mark.parametrize(("affected", "lost"), [("xxx", 25), ("xhh", 12.5), ("x11", 6.2), ("xx.", 6.2)])
 def test_unrecovered_drill_loses_impact_points_however_short(affected: str, lost: float) -> None:
-    assert losses(build_log(affected, RESPONSE))[Reason.ONGOING_IMPACT] == lost
+    assert losses(build_log(affected, RESPONSE))[Reason.UNRECOVERED_IMPACT] == lost
 
 
 def test_instructor_pause_does_not_count_towards_any_time() -> None:
@@ -119,7 +121,7 @@ def test_instructor_pause_does_not_count_towards_any_time() -> None:
             *(replace(one, began_s=one.began_s + 600, ended_s=one.ended_s + 600) for one in log.batches[3:]),
         ),
     )
-    assert {Reason.LATE_ACK, Reason.LATE_RECOVERY, Reason.CONTINUED_IMPACT, Reason.LATE_UPDATE} <= losses(late).keys()
+    assert {Reason.LATE_ACK, Reason.LATE_RECOVERY, Reason.LATE_IMPACT, Reason.LATE_UPDATE} <= losses(late).keys()
     assert score_drill(replace(late, pauses=(pause,))) == score_drill(log)
 
 
@@ -165,7 +167,8 @@ def test_change_before_the_incident_is_needless_even_if_it_is_the_fix() -> None:
 
 
 @pytest.mark.parametrize(
-    ("outcome", "expected"), [(ActionOutcome.WAS_DOWN, {}), (ActionOutcome.WRONG_REPAIR, {Reason.WRONG_REPAIR: 15})]
+    ("outcome", "expected"),
+    [(ActionOutcome.RESTARTED_DOWN_PROCESS, {}), (ActionOutcome.WRONG_REPAIR, {Reason.WRONG_REPAIR: 15})],
 )
 def test_recorded_outcome_decides_the_cost(outcome: ActionOutcome, expected: dict[Reason, float]) -> None:
     log = build_log(FIXED_IN_TIME, f"{GOOD}; at 0 restart payd")
@@ -199,7 +202,7 @@ def test_incident_that_marks_no_lines_accepts_any_line_of_a_relevant_file() -> N
 
 def test_basic_script_can_score_100_but_is_not_comparable() -> None:
     log = build_log("x..", "at 1 take; at 2 pin ledger/payd; at 3 diagnose a holder paused; at 4 set fencing on")
-    scripted = score_drill(replace(log, is_basic_script=True))
+    scripted = score_drill(replace(log, is_v1_script=True))
     assert (scripted.total, sum(scripted.max_points.values())) == (100, 100)
     assert scripted.incomparable_reason
     assert {Reason.NO_DETAIL, Reason.WEAK_EVIDENCE, Reason.NO_SEVERITY, Reason.NO_UPDATE} <= losses(log).keys()
@@ -236,7 +239,7 @@ def test_diagnosis_earns_half_without_supporting_evidence(pins: str, lost: float
 
 def test_basic_script_that_pins_every_file_does_not_support_its_diagnosis() -> None:
     pins = "; ".join(f"at 2 pin {file}" for file in ("ledger/payd", "trace/w1", "trace/w2", "history/w1", "history/w2"))
-    log = replace(build_log("x..", f"{pins}; at 3 diagnose expired_lock"), is_basic_script=True)
+    log = replace(build_log("x..", f"{pins}; at 3 diagnose expired_lock"), is_v1_script=True)
     assert losses(log)[Reason.UNSUPPORTED_DIAGNOSIS] == 17.5
 
 
@@ -259,13 +262,13 @@ def test_detail_of_another_batch_is_not_called_wrong() -> None:
 
 def test_setting_that_an_action_item_recommends_is_not_needless() -> None:
     spec = load_incident("hll-bad-merge").spec
-    assert "merge=checked" in build_rubric(spec, 2, load_shipped(spec.slug)).helpful
+    assert "merge=checked" in build_rubric(spec, 2, read_shipped(spec.slug)).helpful
 
 
 def test_line_pin_counts_in_a_resumed_drill_of_rules_1() -> None:
     log = build_log(FIXED_IN_TIME, GOOD)
     batches = tuple(replace(batch, evidence_files=("ledger/payd",)) for batch in log.batches)
-    assert v1.score_drill(replace(log, rules=1, batches=batches), SPEC.drill).parts["evidence"] == 10
+    assert v1.score_drill(replace(log, rules_version=1, batches=batches), SPEC.drill).parts["evidence"] == 10
 
 
 @pytest.mark.parametrize("overloaded", [False, True])

@@ -61,7 +61,7 @@ def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
 
 def test_no_action_scores_zero() -> None:
     found = score("..✖✖✖✖✖✖")
-    assert (found.total, found.impact.preventable_share, found.recovered, found.is_diagnosis_correct) == (
+    assert (found.total, found.impact.late_relative_impact, found.recovered, found.is_diagnosis_correct) == (
         0,
         1.0,
         False,
@@ -87,12 +87,12 @@ def test_quick_fix_with_the_right_diagnosis_gets_full_marks() -> None:
 
 def test_unpreventable_impact_is_not_counted() -> None:
     """The batch after the page began before the trainee could react."""
-    assert score("..✖✖✓✓").impact.preventable_share == 0
-    assert score("..✖✖✖✓✓").impact.preventable_share == pytest.approx(1 / 3, abs=0.001)
+    assert score("..✖✖✓✓").impact.late_relative_impact == 0
+    assert score("..✖✖✖✓✓").impact.late_relative_impact == pytest.approx(1 / 3, abs=0.001)
 
 
 def test_making_it_worse_counts_at_most_double() -> None:
-    assert score("..✖✖2222").impact.preventable_share == 2
+    assert score("..✖✖2222").impact.late_relative_impact == 2
     assert score("..✖✖2222", *CURE[:1]).total == 5
 
 
@@ -152,10 +152,10 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
     """Without requests there are no violations, so the oracle alone would call the batch clean."""
     cured = log("..✖✖✓✓", *CURE)
     stopped = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.2) for batch in cured.batches[4:])))
-    assert [batch.has_no_impact for batch in stopped.batches[4:]] == [True, True]
+    assert [batch.has_no_violations for batch in stopped.batches[4:]] == [True, True]
     assert score_drill(cured, DRILL).recovered
     found = score_drill(stopped, DRILL)
-    assert (found.recovered, found.impact.preventable_share) == (False, 0.8)
+    assert (found.recovered, found.impact.late_relative_impact) == (False, 0.8)
     assert describe_batch(stopped.batches[-1]) == "no violations, but only 20% of requests served"
 
 
@@ -171,7 +171,7 @@ def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
         stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
     )
     found = score_drill(stopped, DRILL)
-    assert (found.impact.preventable_share, found.recovered, found.total) == (0.7, False, 14)
+    assert (found.impact.late_relative_impact, found.recovered, found.total) == (0.7, False, 14)
 
 
 @pytest.mark.parametrize(

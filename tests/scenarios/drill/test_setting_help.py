@@ -46,4 +46,4 @@ def test_log_shows_the_display_name_of_a_field_and_also_matches_its_stored_name(
     assert line.text.endswith("service=svc-1 first_endpoint=kv5 min_version=0")
     for phrase in ("first_endpoint=kv5", "svc-1 asks=kv5", "told=0 req=fleet-0001"):
         assert line.mentions(phrase)
-        assert observation.matching(phrase) == (line,)
+        assert observation.search_lines(phrase) == (line,)

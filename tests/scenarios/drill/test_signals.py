@@ -92,7 +92,7 @@ def test_request_id_links_the_client_and_the_server() -> None:
         records("history/w1", *request(1, 1100, 10, "ok"), *request(10, 1200, 10, "ok")),
         records("ledger/payd", charge(1105, caller="w1", request=1), charge(1300)),
     )
-    assert [line.process for line in batch.matching(batch.lines[0].request_id)] == ["w1", "payd", "w1"]
+    assert [line.process for line in batch.search_lines(batch.lines[0].request_id)] == ["w1", "payd", "w1"]
     assert batch.lines[-1].request_id == ""
 
 
@@ -133,11 +133,11 @@ def test_alert_follows_its_value_and_clears_after_a_whole_batch() -> None:
     assert run_until(2).message == "charges: 2"
     assert run_until(3).message == "charges: 5"
     assert [page.message for page in pages] == ["charges: 2"]
-    monitor.reset()
+    monitor.begin_batch()
     monitor.start_workload(NS)
     assert run_until(1) == AlertState("Charges", is_firing=True, message="charges: 5", current=1)
     monitor.end_workload(3 * NS)
-    monitor.finish(is_baseline=False)
+    monitor.finish_affected_batch()
     assert not monitor.states[0].is_firing
 
 
@@ -188,7 +188,7 @@ def test_archive_skips_only_matches_that_newer_ones_displace(limit: int, monkeyp
 def test_archive_finds_what_a_search_of_the_observation_finds(phrase: str) -> None:
     observation = replace(observe(records("ledger/payd", charge(1100, name="Zoë"), charge(1200))), setup_s=20.0)
     found = LogArchive(lambda batch: observation).search([result(1, 20.0)], phrase)
-    assert found.entries == observation.entries(1, phrase)
+    assert found.entries == observation.search_entries(1, phrase)
     assert found.counts == {1: len(found.entries)}
 
 

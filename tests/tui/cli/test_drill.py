@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.drill import session
+from scenarios.drill import host_load
 from scenarios.run import time_scale
 from tests.scenarios.drill.fakes import LoadSampledSession
 from tui.cli import run
@@ -23,7 +23,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr(time_scale, "measure_wakeup_latency_ms", lambda: late_ms)
     monkeypatch.setattr(time_scale, "measure_core_share", lambda: 1.0)
-    monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.factory.create_session",
         lambda card, plan, script, _runs, scale, _urls, tell, _blind: LoadSampledSession(

@@ -200,7 +200,7 @@ def test_weak_areas_are_per_person_and_for_the_team(capsys: Capture) -> None:
 def test_incomparable_scores_are_left_out_of_averages_with_a_note(capsys: Capture) -> None:
     injected = with_log(without_evidence("Ann", 2), remarks=(Remark(50.0, "inject", "pause payd 3s"),))
     interrupted = replace(without_evidence("Ann", 3), ended=False)
-    files = write_all(good("Ann", 1), injected, interrupted, with_log(without_evidence("Ann", 4), rules=1))
+    files = write_all(good("Ann", 1), injected, interrupted, with_log(without_evidence("Ann", 4), rules_version=1))
     comparisons = json.loads(output_of(capsys, *files, "--json"))["comparisons"]
     assert [(item["rules"], item["team"]["drills"]) for item in comparisons] == [(2, 1), (1, 1)]
     text = " ".join(output_of(capsys, *files).split())

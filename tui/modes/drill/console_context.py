@@ -8,7 +8,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import Verb, command_name
+from scenarios.drill.actions import Verb, to_display_name
 from scenarios.drill.queries import split_command
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import (
@@ -75,7 +75,7 @@ class ConsoleContext:
         elif verb in _CONFIRMATIONS:
             self.dashboard.show_toast(_CONFIRMATIONS[verb].format(argument))
         elif effect:
-            self.dashboard.show_toast(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
+            self.dashboard.show_toast(f"{' '.join(filter(None, (to_display_name(verb), argument)))}: {effect}")
         return True
 
     def focus(self, pane: int) -> None:

@@ -10,18 +10,24 @@ from scenarios.catalog import command_argument
 from scenarios.drill.action_records import last_action
 from scenarios.drill.actions import Verb
 from scenarios.drill.batch_states import batch_state
-from scenarios.drill.debrief.diagnosis import describe_evidence, explain_wrong_diagnosis, format_details, last_note
+from scenarios.drill.debrief.diagnosis import (
+    describe_evidence,
+    explain_wrong_diagnosis,
+    format_accepted_details,
+    last_note,
+)
 from scenarios.drill.debrief.observed_effects import group_changes
-from scenarios.drill.debrief.score_breakdown import describe_comparability, explain_parts, explain_penalties
+from scenarios.drill.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
-from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
+from scenarios.drill.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
+from scenarios.drill.setting_change import setting_name
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import (
     Debrief,
@@ -85,7 +91,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effec
         measurable=spec.slug != LAB,
         summary=last_note(log),
         penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
-        incomparable_reason=describe_comparability(drill),
+        incomparable_reason=explain_incomparability(drill),
         pins=score.pins,
         detail=_build_detail(drill),
         command_argument=command_argument(spec.slug),
@@ -131,7 +137,7 @@ def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter)
     mitigations = []
     for group in group_changes(drill.log):
         first, *others = group.effect.settings
-        description = "" if others else descriptions.get(first.partition("=")[0], "")
+        description = "" if others else descriptions.get(setting_name(first), "")
         mitigations.append(
             Mitigation(", ".join(group.effect.settings), description, group.describe(meter), group.effect.helped)
         )
@@ -140,8 +146,8 @@ def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter)
 
 def _list_action_items(facts: IncidentFacts) -> tuple[str, ...]:
     """List the post-mortem's action items, each with its status."""
-    tracked = (f"{'Done' if item.done else 'Open'}: {item.text}" for item in list_follow_ups(facts))
-    return (*tracked, *list_untracked_remedies(facts))
+    tracked = (f"{'Done' if item.done else 'Open'}: {item.text}" for item in list_action_items(facts))
+    return (*tracked, *list_untracked_fixes(facts))
 
 
 def _build_detail(drill: SavedDrill) -> DebriefedDetail | None:
@@ -150,7 +156,10 @@ def _build_detail(drill: SavedDrill) -> DebriefedDetail | None:
     if score.is_detail_correct is None:
         return None
     return DebriefedDetail(
-        drill.log.rubric.detail_question, score.detail, score.is_detail_correct, format_details(score.correct_details)
+        drill.log.rubric.detail_question,
+        score.detail,
+        score.is_detail_correct,
+        format_accepted_details(score.correct_details),
     )
 
 

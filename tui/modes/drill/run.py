@@ -32,6 +32,7 @@ from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
+from scenarios.drill.host_load import LoadProbes
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
@@ -150,8 +151,9 @@ class DrillRun:
         session.interactive = True
         if options.team is not None:
             session.team = options.team
-        session.required_scale = partial(measure_uncapped_scale, options.spec.scenario.core_share)
-        session.core_share = measure_core_share
+        session.load_probes = LoadProbes(
+            partial(measure_uncapped_scale, options.spec.scenario.core_share), measure_core_share
+        )
         return session
 
     # ---- lifecycle --------------------------------------------------------------------------------------------------
@@ -178,7 +180,7 @@ class DrillRun:
         options = self._options
         try:
             if options.checkpoint is not None:
-                await asyncio.to_thread(self._session.resume, options.checkpoint)
+                await asyncio.to_thread(self._session.restore, options.checkpoint)
                 self._began_s -= options.checkpoint.log.duration_s
                 self._session.team = options.team or self._session.team
             with checkpointing(
@@ -307,7 +309,7 @@ class DrillRun:
         batches = self._build_batch_views(meter)
         changes = session.changes
         page_s = session.alerts[0].at_s if session.alerts else session.now_s
-        updated_s = session.updates[-1].at_s if session.updates else page_s
+        updated_s = session.status_updates[-1].at_s if session.status_updates else page_s
         hints_used = sum(record.action.verb == Verb.HINT for record in session.actions)
         affected = [batch for batch in session.batches if batch.affected and not batch.invalid]
         return DrillView(
@@ -316,7 +318,7 @@ class DrillRun:
             batch_interval_s=interval_s,
             batches_max=len(self._plan.batches),
             now_s=now_s,
-            next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
+            next_batch_in_s=max(0.0, session.batch_began_monotonic_s + interval_s - time.monotonic()),
             batches=batches,
             impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
@@ -342,7 +344,7 @@ class DrillRun:
             diagnosis_index=self._diagnosis_index(),
             summary=last_arguments.get(Verb.NOTE, ""),
             detail_question=session.detail_question,
-            detail=session.detail,
+            detail=session.detail_answer,
             pins=session.pins,
             severity=session.severity,
             last_update=last_arguments.get(Verb.UPDATE, ""),
@@ -354,9 +356,9 @@ class DrillRun:
                 change.text: self._plan.release_id(change.text) for change in changes if change.author == "release"
             },
             recovered=clean_streak_start_s(affected) is not None,
-            resolve_requested=session.resolve_requested,
-            needs_comparison=session.needs_comparison,
-            is_comparing=session.is_comparing,
+            has_accepted_resolve=session.has_accepted_resolve,
+            needs_unmitigated_rerun=session.needs_unmitigated_rerun,
+            is_rerunning_unmitigated=session.is_rerunning_unmitigated,
             failure=self._failure,
         )
 
@@ -391,7 +393,7 @@ class DrillRun:
                 Batch(
                     session.current_batch.number,
                     BatchState.RUNNING,
-                    began_s=session.batch_began_s - self._began_s,
+                    began_s=session.batch_began_monotonic_s - self._began_s,
                     observation=observation,
                 )
             )

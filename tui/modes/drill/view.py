@@ -254,10 +254,10 @@ class DrillView(ModeView, frozen=True):
         changes: The log of setting changes, made by the trainee or by releases.
         release_ids: The ID of each release, keyed by the text of its entry in `changes`.
         recovered: Whether enough consecutive batches have run without customer impact.
-        resolve_requested: Whether the trainee has declared the incident resolved. The drill ends once `recovered` is
+        has_accepted_resolve: Whether the trainee has declared the incident resolved. The drill ends once `recovered` is
             also true.
-        needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
-        is_comparing: Whether that comparison batch is running.
+        needs_unmitigated_rerun: Whether an extra batch will run at the end without mitigations, for comparison.
+        is_rerunning_unmitigated: Whether that comparison batch is running.
         commander: In a team drill, the name of the incident commander, unless that is the user of this console.
         failure: Why the drill ended early; "" if it did not.
     """
@@ -295,9 +295,9 @@ class DrillView(ModeView, frozen=True):
     release_ids: dict[str, str] = {}
     changes: tuple[Change, ...] = ()
     recovered: bool = False
-    resolve_requested: bool = False
-    needs_comparison: bool = False
-    is_comparing: bool = False
+    has_accepted_resolve: bool = False
+    needs_unmitigated_rerun: bool = False
+    is_rerunning_unmitigated: bool = False
     commander: str = ""
     failure: str = ""
     debrief: Debrief | None = None

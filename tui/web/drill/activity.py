@@ -13,8 +13,8 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from scenarios.drill.batch_result import describe_batch
-from scenarios.drill.debrief.diagnosis import format_details
-from scenarios.drill.log import REPEAT_LABEL, DrillLog, is_repeat
+from scenarios.drill.debrief.diagnosis import format_accepted_details
+from scenarios.drill.log import REPEAT_LABEL, DrillLog, is_repeat_alert
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView
@@ -46,7 +46,7 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
 
 
 def _describe_alert(alert: AlertFired, log: DrillLog) -> Activity:
-    label, style = (REPEAT_LABEL, "warn") if is_repeat(alert, log.alerts, log.batches) else ("PAGE", "bad")
+    label, style = (REPEAT_LABEL, "warn") if is_repeat_alert(alert, log.alerts, log.batches) else ("PAGE", "bad")
     return Activity(alert.at_s, "", f"{label} {alert.name}: {alert.message}", style)
 
 
@@ -57,7 +57,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
     first_affected = next((f"batch {batch.number}" for batch in log.plan.batches if batch.affected), "")
     declared = f"SEV{view.severity}" if view.severity else "none"
     details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
-    accepted = format_details(details) if details else "not known until the first affected batch"
+    accepted = format_accepted_details(details) if details else "not known until the first affected batch"
     smallest_fix: tuple[str, ...] = min(log.rubric.fixes, key=len, default=())
     facts = (
         Fact("Incident", f"{spec.slug}: {spec.scenario.title}"),

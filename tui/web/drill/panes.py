@@ -110,7 +110,7 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
         return f"{outcome} Download the post-mortem and the timeline with the buttons below.", style
     if drill.failure:
         return f"The drill ended early: {drill.failure}.", "warn"
-    if view.member.is_responder or drill.is_comparing:
+    if view.member.is_responder or drill.is_rerunning_unmitigated:
         return console_narrator.suggest_next_step(drill, ui)
     if ui.of(DrillState).dialog:
         return "Scroll with ↑ ↓. Press esc to go back.", "text"

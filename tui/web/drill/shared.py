@@ -123,7 +123,7 @@ class SharedDrill:
         self._require_running()
         if not self.view.is_held:
             raise UsageError("the drill is not paused")
-        self.run.session.set_hold(False)
+        self.run.session.set_paused(False)
         self.run.update_view()
 
     def dismiss_instructor(self, member: Member) -> None:

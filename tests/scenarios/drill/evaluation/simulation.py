@@ -17,7 +17,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.action_records import ActionOutcome, ActionRecord, current_pins, last_diagnosis
 from scenarios.drill.actions import DrillAction, LineId, Verb
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.effects import Measurement, load_shipped
+from scenarios.drill.effects import Measurement, read_shipped
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.lab.driver import REPAIR_DURATION_S
@@ -27,7 +27,7 @@ from scenarios.drill.log import DrillLog
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.releases import are_compatible, baseline_uses_fixed_variant
 from scenarios.drill.rubric import build_rubric
-from scenarios.drill.scoring import CURRENT_RULES
+from scenarios.drill.scoring import CURRENT_RULES_VERSION
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER
@@ -46,7 +46,7 @@ class SimulatedTrainee(Trainee):
 
     def __init__(self, spec: IncidentSpec, plan: Plan) -> None:
         super().__init__(spec, plan)
-        effects = None if self.is_lab else load_shipped(spec.slug)
+        effects = None if self.is_lab else read_shipped(spec.slug)
         self._rubric = (
             build_lab_rubric(plan.seed, plan.level) if self.is_lab else build_rubric(spec, plan.level, effects)
         )
@@ -109,7 +109,7 @@ class SimulatedTrainee(Trainee):
             (AlertFired("Simulated", self._page_s, 1, ""),),
             self._unmitigated.violations,
             LEVELS[self.plan.level].target_multiplier,
-            rules=CURRENT_RULES,
+            rules_version=CURRENT_RULES_VERSION,
             rubric=self._rubric,
         )
 
@@ -152,7 +152,7 @@ class SimulatedTrainee(Trainee):
 
     def _settings(self, batch: Batch, at_s: float) -> dict[str, str]:
         is_fixed = baseline_uses_fixed_variant(self.spec) and not batch.affected
-        released = [release.setting for release in self.plan.releases if release.batch <= batch.number]
+        released = [decoy.change for decoy in self.plan.decoys if decoy.batch <= batch.number]
         changes = () if self.is_lab else (*released, *self._changes(at_s))
         settings = self.spec.variant_settings("canonical" if is_fixed else "broken")
         return settings | dict(change.split("=", 1) for change in changes)

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from scenarios.drill.actions import is_basic_script, parse_drill_script
+from scenarios.drill.actions import is_v1_script, parse_drill_script
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS
@@ -28,7 +28,7 @@ def test_blind_strategy_averages_at_most_40_with_each_seed(name: str, seed: int)
     trainees = [simulate(BLIND_STRATEGIES[name], slug, drill_seed) for slug, drill_seed in drills]
     assert len(trainees) == 34
     for is_basic in (False, True):
-        totals = [score_drill(replace(one.log(), is_basic_script=is_basic), one.spec.drill).total for one in trainees]
+        totals = [score_drill(replace(one.log(), is_v1_script=is_basic), one.spec.drill).total for one in trainees]
         assert fmean(totals) <= 40
 
 
@@ -57,4 +57,4 @@ def test_printed_script_is_a_valid_drill_script(slug: str) -> None:
     spec = load_drill_spec(slug, 3)
     actions = parse_drill_script(result.output, "script", spec, plan_drill(spec, 3, 2).choices)
     assert actions
-    assert not is_basic_script(actions)
+    assert not is_v1_script(actions)

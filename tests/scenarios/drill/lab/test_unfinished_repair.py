@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.debrief.change_notes import assess_change
+from scenarios.drill.debrief.change_notes import annotate_change
 from scenarios.drill.factory import create_session
 from scenarios.drill.history import score_and_save
 from scenarios.drill.lab.plan import plan_lab_drill
@@ -48,5 +48,5 @@ async def test_unfinished_repair_is_neither_helpful_nor_done(tmp_path: Path) -> 
     session._journal._began_s -= 1  # as if the cluster had taken a second to start
     drill = score_and_save(await session.run(), spec, None, blind=True)
     assert drill.score.changes == ()
-    assert assess_change(drill, drill.log.actions[-1]) == "unfinished"
+    assert annotate_change(drill, drill.log.actions[-1]) == "unfinished"
     assert not IncidentFacts(drill, spec).is_repaired

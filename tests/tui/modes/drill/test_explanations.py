@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.effects import load_shipped
+from scenarios.drill.effects import read_shipped
 from scenarios.drill.history import score_and_save
 from scenarios.drill.overview import describe_service
 from tests.tui.drill_views import CARD, EFFECTS, INVESTIGATING, QUIET, STARTING, batches, debriefed, finished_log
@@ -35,7 +35,7 @@ def test_batch_row_and_timeline_count_the_business_unit() -> None:
 
 def test_debrief_explains_a_worse_rating_with_fewer_violations() -> None:
     drill = score_and_save(finished_log(), CARD, None, blind=True)
-    effects = build_debrief(drill, CARD, load_shipped(load_incident("token-bucket-burst").spec.slug)).setting_effects
+    effects = build_debrief(drill, CARD, read_shipped(load_incident("token-bucket-burst").spec.slug)).setting_effects
     assert [effect.setting for effect in effects if "fewer requests" in effect.served_note] == ["capacity=1"]
 
 

@@ -213,11 +213,11 @@ def test_score_pane_explains_every_deduction() -> None:
 
 
 def test_drill_under_rules_1_is_displayed_with_its_own_parts() -> None:
-    text = pane_text("score", debriefed(rules=1))
+    text = pane_text("score", debriefed(rules_version=1))
     assert "of 45" in text
     assert "-4 1 hint" in text
     assert "communication" not in text
-    assert "Your answer" not in pane_text("root_cause", debriefed(rules=1))
+    assert "Your answer" not in pane_text("root_cause", debriefed(rules_version=1))
 
 
 def test_debrief_shows_the_relevance_of_pins_and_the_correct_detail() -> None:
@@ -456,7 +456,7 @@ SENTENCES = [
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),)), "The incident continues"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0, delayed_until_s=65.0),)), "Mitigation submitted"),
     (ONE_CLEAN, "confirm recovery"),
-    (replace(ONE_CLEAN, resolve_requested=True), "will be resolved if the next batch"),
+    (replace(ONE_CLEAN, has_accepted_resolve=True), "will be resolved if the next batch"),
     (RECOVERED, "Press D to resolve"),
     (replace(RECOVERED, pins={}), "Press e to pin"),
     (replace(RECOVERED, diagnosis_index=None), "d to diagnose, then D"),
@@ -466,7 +466,7 @@ SENTENCES = [
 @pytest.mark.parametrize(("view", "says"), SENTENCES, ids=[says for _, says in SENTENCES])
 def test_narrator_suggests_next_step_within_80_columns(view: DrillView, says: str) -> None:
     assert says in pane_text("console_narrator", view, size=(80, 2))
-    for variant in (view, replace(view, last_update=""), replace(view, now_s=900.0, needs_comparison=True)):
+    for variant in (view, replace(view, last_update=""), replace(view, now_s=900.0, needs_unmitigated_rerun=True)):
         for ui in (*UIS.values(), replace(CONSOLE, pane=1)):
             assert "…" not in pane_text("console_narrator", variant, ui, (80, 2))
 

@@ -52,11 +52,11 @@ class SteppedSession(FakeSession):
         self.steps: asyncio.Queue[Exception | None] = asyncio.Queue()
         self._runs = runs
         self._observation = BatchObservation()
-        self.driver.observe = lambda live=False: self._observation  # type: ignore[method-assign, misc]
+        self.driver.observe = lambda is_running=False: self._observation  # type: ignore[method-assign, misc]
         self.driver.load_observation = lambda batch: self._observation  # type: ignore[method-assign]
 
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
-        self.journal.batch_began_s = time.monotonic()
+        self.journal.batch_began_monotonic_s = time.monotonic()
         self._observation = seen("broken" if batch.affected else "canonical")
         if (error := await self.steps.get()) is not None:
             raise error

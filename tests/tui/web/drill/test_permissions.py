@@ -82,7 +82,7 @@ def take_effects(drill: SteppedDrill) -> set[str]:
     effects |= {"pause"} if session.is_held else set()
     if effects:
         del session.actions[1:], session.remarks[:], session.driver._queued_injections[:]
-        session.set_hold(False)
+        session.set_paused(False)
         drill.shared.run.update_view()
     return effects
 

@@ -22,11 +22,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         status = ""
     elif newest.state == BatchState.RUNNING:
         status = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
-    elif view.is_comparing:
+    elif view.is_rerunning_unmitigated:
         status = "comparison batch running "
     elif view.is_held:
         status = "paused by the instructor "
-    elif newest.number == view.batches_max or (view.resolve_requested and view.recovered):
+    elif newest.number == view.batches_max or (view.has_accepted_resolve and view.recovered):
         status = "last batch "
     else:
         status = f"next batch in {view.next_batch_in_s:.0f} s ({view.batches_max - newest.number} left) "

@@ -40,7 +40,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
     """Return the suggestion and its style. It fits in two rows of 80 columns."""
     state = ui.of(DrillState)
-    if view.is_comparing:
+    if view.is_rerunning_unmitigated:
         return (
             "One more batch is running without your mitigations, for comparison. The debrief opens when it ends.",
             "text",
@@ -92,8 +92,8 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
 
 def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
-    if view.recovered and view.resolve_requested:
-        more = " One more batch then runs unmitigated, for comparison." if view.needs_comparison else ""
+    if view.recovered and view.has_accepted_resolve:
+        more = " One more batch then runs unmitigated, for comparison." if view.needs_unmitigated_rerun else ""
         return f"The incident will be resolved if the current batch is also clean.{more}", "good"
     if view.recovered and view.commander:
         first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
@@ -105,7 +105,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         return UNSCORED_NOTICE, "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
     last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
-    if last is not None and last.state == BatchState.CLEAN and view.resolve_requested:
+    if last is not None and last.state == BatchState.CLEAN and view.has_accepted_resolve:
         return "One batch is clean. The incident will be resolved if the next batch is also clean.", "good"
     if not trainee_changes:
         return None

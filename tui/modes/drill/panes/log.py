@@ -95,7 +95,7 @@ def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
 
 
 def _filter_batch(batch: Batch, ui: UiState) -> SearchResult:
-    found = batch.observation.entries(batch.number, ui.filter, ui.of(DrillState).process_filter)
+    found = batch.observation.search_entries(batch.number, ui.filter, ui.of(DrillState).process_filter)
     return SearchResult(ui.filter, found, {batch.number: len(found)})
 
 
@@ -150,7 +150,7 @@ def find_correlation_id(view: DrillView, ui: UiState) -> str:
     for value in dict.fromkeys(
         part for found in _FIELD_VALUE_WITH_DIGIT.findall(selected.line.message) for part in (found, *found.split("/"))
     ):
-        others = observation.matching(value)
+        others = observation.search_lines(value)
         logged_by = {entry.process for entry in others}
         # Skip a value by which the log is already filtered. Also skip a very common value, which identifies a peer
         # rather than a request.

@@ -1,0 +1,48 @@
+"""Decides whether the host was too overloaded for a drill's batch (one run of the service's workload) to be scored."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+import msgspec
+
+LOAD_SAMPLE_INTERVAL_S = 1.5
+BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
+
+
+class LoadProbes(msgspec.Struct):
+    """Functions that measure the host's present load. They may block briefly. The defaults report an idle host.
+
+    Attributes:
+        measure_required_scale: Returns the factor by which durations must be stretched for timers to fire on time.
+        measure_core_share: Returns the share of a core that a CPU-bound process gets.
+    """
+
+    measure_required_scale: Callable[[], float] = lambda: 1.0
+    measure_core_share: Callable[[], float] = lambda: 1.0
+
+
+class LoadSamples:
+    """The load measurements of one batch."""
+
+    def __init__(self) -> None:
+        self._required_scales: list[float] = []
+        self._core_shares: list[float] = []
+
+    async def collect(self, probes: LoadProbes, *, with_core_share: bool) -> None:
+        """Take a sample every `LOAD_SAMPLE_INTERVAL_S` until the task is cancelled."""
+        while True:
+            await asyncio.sleep(LOAD_SAMPLE_INTERVAL_S)
+            self._required_scales.append(await asyncio.to_thread(probes.measure_required_scale))
+            if with_core_share:
+                self._core_shares.append(await asyncio.to_thread(probes.measure_core_share))
+
+    def were_timers_delayed(self, scale: float) -> bool:
+        """Return whether most samples needed a larger time scale than the drill's `scale`."""
+        too_slow = sum(required > max(1.0, scale) for required in self._required_scales)
+        return 2 * too_slow > len(self._required_scales)
+
+    def was_cpu_busy(self) -> bool:
+        """Return whether most samples of the core share were below `BUSY_CORE_SHARE`; False without such samples."""
+        return 2 * sum(share < BUSY_CORE_SHARE for share in self._core_shares) > len(self._core_shares)
