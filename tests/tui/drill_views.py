@@ -25,11 +25,12 @@ from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import plan_incident_drill
 from scenarios.drill.rubric import build_rubric
 from scenarios.drill.search import SearchResult
+from scenarios.drill.trends import BatchState
 from scenarios.records.outcome import AlertFired
 from scenarios.watch.messages import RecordLines
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.drill.debrief import build_debrief
-from tui.modes.drill.view import Batch, BatchState, DrillView, Page, ServiceSetting
+from tui.modes.drill.view import BatchView, DrillView, Page, ServiceSetting
 
 CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
@@ -46,7 +47,7 @@ def seen(side: str) -> BatchObservation:
     return observer.snapshot()
 
 
-def batches(states: str) -> tuple[Batch, ...]:
+def batches(states: str) -> tuple[BatchView, ...]:
     """Build one batch per glyph: `✓` clean, `✖` ten violations, `▸` running and affected, `?` strained."""
     by_glyph = {
         "✓": (BatchState.CLEAN, 0, "canonical"),
@@ -56,7 +57,7 @@ def batches(states: str) -> tuple[Batch, ...]:
     }
     began_s = {k: (k - 1) * BATCH_INTERVAL_S for k in range(1, len(states) + 1)}
     return tuple(
-        Batch(
+        BatchView(
             k, by_glyph[glyph][0], by_glyph[glyph][1], began_s[k], replace(seen(by_glyph[glyph][2]), setup_s=began_s[k])
         )
         for k, glyph in enumerate(states, 1)
@@ -92,7 +93,7 @@ MITIGATED = replace(
     now_s=86.0,
     diagnosis_index=PLAN.choice_texts.index(PLAN.root_cause),
     pins=PINS,
-    detail="w1",
+    detail_answer="w1",
     update_age_s=35.0,
     summary="w1 paused while holding the lock",
     changes=(Change(20.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (applied immediately)")),
@@ -201,10 +202,10 @@ class FakeDrill:
         self.commands.append(line)
         return "pending: waiting for the current request batch to confirm recovery" if line == "resolve" else ""
 
-    def complete(self, text: str) -> tuple[str, ...]:
+    def list_completions(self, text: str) -> tuple[str, ...]:
         return ()
 
-    def explain(self, text: str) -> tuple[str, ...]:
+    def explain_command(self, text: str) -> tuple[str, ...]:
         return ()
 
     def write_post_mortem(self) -> str:

@@ -1,19 +1,14 @@
 """`faultline drill SLUG`: run an on-call drill and print its score.
 
-In a *drill*, a trainee is paged for a running incident, and must diagnose and mitigate it. SLUG is the incident's name.
-The drill runs in the full-screen console, at a text prompt, or from a script of timed actions.
+In a drill, a trainee is paged for a running incident, and must diagnose and mitigate it. This module validates the
+options and picks the interface: `drill_full_screen`, `drill_text_mode`, or `drill_share` for a team in browsers.
 
-The `Plan` is the drill's hidden schedule of faults and batches (runs of the service's workload). A `ResultSink`
-receives the result of each finished drill.
+A drill that loses its terminal leaves a *checkpoint*, from which `--join` resumes it.
 """
 
 from __future__ import annotations
 
-import asyncio
-import os
-import signal
 import sys
-import time
 from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Literal, get_args
@@ -23,10 +18,11 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
-from scenarios.drill.host_load import LoadProbes
-from scenarios.run.time_scale import measure_core_share, measure_scale, measure_uncapped_scale
+from scenarios.run.time_scale import measure_scale
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
+from tui.cli.drill_full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill_output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.drill_text_mode import run_text_drill as _run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident_options import (
     OPTIONAL_SLUG_ARGUMENT,
@@ -36,7 +32,6 @@ from tui.cli.incident_options import (
     probe_backends,
     run_options,
 )
-from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
@@ -44,20 +39,15 @@ from tui.cli.user_paths import drills_home, effects_home
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction
     from scenarios.drill.history import ClaimedCheckpoint
-    from scenarios.drill.log import DrillLog
     from scenarios.drill.plan import Plan
-    from scenarios.drill.session import DrillSession
     from scenarios.spec.model import IncidentSpec
-    from tui.modes.drill.run import DrillOptions, DrillRun
-    from tui.state import UiState
+    from tui.modes.drill.run import DrillOptions
     from tui.web.settings import ShareSettings
 
 # The role in which a user joins a drill.
 JoinRole = Literal["trainee", "instructor", "observer"]
-_STDIN_DESCRIPTOR = 0
 NAME_CHARS_MAX = 60
 
-_GREETING = "You are on call. While you wait for a page, type `service` for an overview and `metrics` for the baseline."
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
@@ -232,11 +222,13 @@ def command(
         on_finished=sink.add,
         theme=theme,
         ascii_only=ascii_only,
-        around_session=partial(export_drill_metrics, spec),
+        session_context=partial(export_drill_metrics, spec),
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
-    return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
+    return _run_solo_drill_and_report(
+        options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
+    )
 
 
 def _check_share_options(
@@ -278,10 +270,10 @@ def _host_team_drill_and_report(
         interrupted = host_team_drill(options, team, share)
     finally:  # a drill that was scored is reported even if saving it failed
         _print_last_result(sink, as_json=as_json, interactive=False)
-    return _finish_and_get_exit_code(sink, interrupted=interrupted, as_json=as_json)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
 
 
-def _run_and_report(
+def _run_solo_drill_and_report(
     options: DrillOptions,
     plan: Plan,
     actions: tuple[DrillAction, ...],
@@ -291,26 +283,35 @@ def _run_and_report(
     lines: bool,
     as_json: bool,
 ) -> int:
-    """Run the drill in the console or as text, print its result and return the exit code."""
+    """Run a drill for one trainee, print its result and return the exit code.
+
+    Args:
+        interactive: Whether the trainee is at a terminal. Otherwise only the scripted `actions` are performed.
+        lines: Whether `--lines` requested a text prompt instead of the full-screen console.
+    """
     try:
         with stdout_on_terminal() if interactive and as_json else nullcontext():
-            if interactive and not lines and _supports_full_screen():
-                interrupted = _run_full_screen_drill(options)
+            if interactive and not lines and supports_full_screen():
+                interrupted = run_full_screen_drill(options)
             else:
                 interrupted = False
                 _run_text_drill(options, plan, actions, interactive=interactive)
     finally:  # a drill that was scored is reported even if saving it failed
         _print_last_result(sink, as_json=as_json, interactive=interactive)
-    return _finish_and_get_exit_code(sink, interrupted=interrupted, as_json=as_json)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
 
 
-def _finish_and_get_exit_code(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
+def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
     """Return the exit code. With `as_json`, also print an empty result if the trainee quit before finishing a drill."""
     if interrupted:
         return INTERRUPTED
     if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts
         print_result({"drills": []}, str, as_json=True)
-    return _exit_code(sink)
+    if sink.errors:
+        return ENVIRONMENT
+    if sink.latest is None or sink.latest.score.unscored_reason:
+        return UNKNOWN
+    return GOOD if sink.latest.succeeded else VIOLATION
 
 
 def _normalize_name(name: str) -> str:
@@ -369,51 +370,6 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
     return actions
 
 
-def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool) -> None:
-    """Run the drill without the full-screen console, pass the result to `options.on_finished`, and save it.
-
-    `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
-    """
-    from scenarios.drill.checkpoints import checkpointing
-    from scenarios.drill.factory import create_session
-    from scenarios.drill.history import save, score_and_save
-
-    spec = options.spec
-    checkpoint = options.checkpoint
-    began_s = time.monotonic()
-    title = "drill" if options.blind else spec.slug
-    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, maximum request batches: {len(plan.batches)}")
-    session = create_session(
-        spec,
-        plan,
-        actions,
-        options.runs_dir,
-        options.scale,
-        options.backends,
-        lambda text: _print_event(time.monotonic() - began_s, text),
-        options.blind,
-    )
-    session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
-    session.interactive = interactive
-    if checkpoint is not None:
-        session.restore(checkpoint)
-        began_s -= checkpoint.log.duration_s
-    with checkpointing(
-        options.history_dir,
-        session,
-        spec,
-        blind=options.blind,
-        resumed=checkpoint,
-        trainee=options.trainee,
-        result_file=options.result_file,
-    ):
-        log = asyncio.run(_run_in_text_mode(session, options, plan, interactive=interactive))
-    drill = score_and_save(log, spec, None, blind=options.blind, trainee=options.trainee)
-    options.on_finished(drill)
-    if options.history_dir is not None:
-        save(options.history_dir, drill)
-
-
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
     from tui.cli.drill_report import build_drill_json, format_drill_report
@@ -427,120 +383,3 @@ def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) ->
         print_progress(notice)
     for error in sink.errors:
         print_error(error, ENVIRONMENT)
-
-
-def _is_terminal_lost() -> bool:
-    """Return whether the terminal of an interactive drill was lost, as when ssh disconnects or the window closes."""
-    return not sys.stdin.isatty()
-
-
-def _supports_full_screen() -> bool:
-    from tui.cli.dashboard import DUMB_TERMINALS
-
-    return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
-
-
-def _exit_code(sink: ResultSink) -> int:
-    if sink.errors:
-        return ENVIRONMENT
-    if sink.latest is None or sink.latest.score.unscored_reason:
-        return UNKNOWN
-    return GOOD if sink.latest.succeeded else VIOLATION
-
-
-def _run_full_screen_drill(options: DrillOptions) -> bool:
-    """Run drills in the full-screen console. Return True if a signal or a lost terminal ended the console."""
-    from tui.cli.dashboard import require_terminal
-    from tui.modes.drill.run import DrillRun
-    from tui.modes.drill.state import CONSOLE_SCREEN
-    from tui.state import UiState
-
-    require_terminal()
-    drill = DrillRun(options)
-    ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
-    interrupted = asyncio.run(_run_console(drill, ui, options.theme))
-    if drill.last_saved is None and not interrupted:
-        print_progress("drill not scored: you quit before it finished")
-    return interrupted
-
-
-async def _run_console(drill: DrillRun, ui: UiState, theme: str) -> bool:
-    """Run the on-call console. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
-    from cluster.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
-    from scenarios.drill.history import list_resumable
-    from tui.app import DashboardOptions, FaultlineApp
-    from tui.cli.dashboard import build_app, run_app
-    from tui.modes.drill.handle import open_sole_handle
-    from tui.modes.drill.mode import DrillMode
-
-    def begin(app: FaultlineApp) -> None:
-        app.context.controller(DrillMode).enter()
-        if list_resumable(drills_home()):
-            app.show_toast(
-                with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`.")
-            )
-
-    session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([DrillMode(open_sole_handle(drill))], begin))
-    interrupted = True
-    try:
-        interrupted = bool(await run_app(app, session)) or _is_terminal_lost()
-        return interrupted
-    finally:
-        await drill.close(keep_checkpoint=interrupted)
-
-
-async def _run_in_text_mode(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
-    """Run the drill in text mode and return its log. With `interactive`, also read commands from standard input."""
-    from cluster.core.errors import FaultlineError
-    from scenarios.drill.attach import serve_drill
-    from scenarios.drill.queries import HELP
-    from scenarios.drill.text_prompt import TextPrompt
-    from tui.cli.input_lines import InputWatcher
-    from tui.cli.wrapping import wrap_labelled
-
-    spec = options.spec
-    prompt = TextPrompt(session, spec, plan)
-
-    def on_input() -> None:
-        line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
-        word = line.strip().lower()
-        if not line or word in ("quit", "exit", "q"):
-            watcher.stop()
-            # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
-            os.kill(os.getpid(), signal.SIGTERM if _is_terminal_lost() else signal.SIGINT)
-            return
-        try:
-            output = prompt.execute(line)
-        except FaultlineError as error:
-            output = [f"  {error}"]
-        for text in output:
-            print(wrap_labelled(text), flush=True)
-
-    watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
-    if interactive:
-        session.interactive = True
-        if spec.report.task:
-            print(wrap_labelled(f"Service objective: {spec.report.task}."))
-        print(wrap_labelled(_GREETING))
-        print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
-        if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
-            for alert in session.alerts[-1:]:
-                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")
-            print(f"  {session.progress}", flush=True)
-        watcher.start()
-    try:
-        async with serve_drill(session, spec, plan) as server, options.around_session(session):
-            log = await session.run()
-            server.end(f"drill finished; root cause: {plan.root_cause}")
-            return log
-    finally:
-        if interactive:
-            watcher.stop()
-
-
-def _print_event(at_s: float, text: str) -> None:
-    from tui.cli.wrapping import wrap_labelled
-
-    click.echo(wrap_labelled(f"{at_s:6.1f} s  {text}"), err=True)

@@ -131,3 +131,8 @@ def stdout_on_terminal() -> Iterator[None]:
         sys.stdout.flush()
         os.dup2(original, _STDOUT_DESCRIPTOR)
         os.close(original)
+
+
+def is_terminal_lost() -> bool:
+    """Return whether the terminal of an interactive drill was lost, as when ssh disconnects or the window closes."""
+    return not sys.stdin.isatty()

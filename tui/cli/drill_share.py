@@ -224,7 +224,7 @@ class HostPrompt:
         if not self._shared.has_started:
             return ""
         if view.in_progress:
-            return "The instructor has paused the drill." if view.is_held else "The drill is running."
+            return "The instructor has paused the drill." if view.is_paused else "The drill is running."
         ending = "Type `quit` to stop sharing."
         if self._is_unattended:
             ending = f"Sharing stops {UNATTENDED_STOP_DELAY_S / 60:g} minutes after the last tab is closed."

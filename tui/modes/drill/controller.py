@@ -20,21 +20,15 @@ from msgspec.structs import replace
 
 from scenarios.drill.actions import Verb
 from scenarios.drill.queries import split_command
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
 from tui.modes.drill.copy_text import selected_text
 from tui.modes.drill.dialog_controls import DialogControls
 from tui.modes.drill.log_controls import LogControls
 from tui.modes.drill.panes import alerts, changes, metrics, mitigations, processes, root_cause, score, timeline
-from tui.modes.drill.panes.rendering import is_log_filtered, selected_name_index
+from tui.modes.drill.panes.rendering import is_log_filtered, selected_item_index
 from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
-from tui.modes.drill.view import (
-    ALERTS_PANE,
-    CHANGES_PANE,
-    METRICS_PANE,
-    PROCESSES_PANE,
-    BatchState,
-    DrillView,
-)
+from tui.modes.drill.view import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
@@ -82,8 +76,8 @@ class DrillController(Controller):
             dashboard,
             "drill:",
             label=lambda: ":",
-            complete=drill.complete,
-            preview=lambda text: hints(*drill.explain(text)),
+            complete=drill.list_completions,
+            preview=lambda text: hints(*drill.explain_command(text)),
             run_command=self._execute_typed_line,
         )
         self.prompts = {
@@ -184,9 +178,9 @@ class DrillController(Controller):
             selected = (
                 changes.selected_index(self._console.view, store.ui)
                 if self._dashboard.focused_pane() == "changes"
-                else selected_name_index(store.ui, names)
+                else selected_item_index(store.ui, names)
             )
-            self._console.update_state(selected_name=names[min(max(0, selected + by), len(names) - 1)])
+            self._console.update_state(selected_item=names[min(max(0, selected + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:
         """Scroll the focused pane, stopping at the end so that scrolling back takes effect at once."""
@@ -202,7 +196,7 @@ class DrillController(Controller):
         self.move(ALL_LINES)
         newest = self._console.view.batches[-1:]
         if self._dashboard.focused_pane() == "log" and newest and self._console.state.batch == newest[0].number:
-            self._console.update_state(batch=0, selected_line="")
+            self._console.update_state(batch=0, selected_line_id="")
 
     def _selectable_row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""
@@ -223,10 +217,10 @@ class DrillController(Controller):
             return False
         if is_log_filtered(self._store.ui) and self._dashboard.focused_pane() != "processes":
             self._store.dispatch(r.FilterChanged(""))
-            self._console.update_state(process_filter="", selected_line="")
+            self._console.update_state(process_filter="", selected_line_id="")
             return True
         if self._console.state.batch:
-            self._console.update_state(batch=0, selected_line="")
+            self._console.update_state(batch=0, selected_line_id="")
             return True
         return False
 
@@ -236,10 +230,10 @@ class DrillController(Controller):
         names = self._selectable_row_names()
         match self._dashboard.focused_pane():
             case "batch_metrics" if names:
-                self._log.filter_by_event(names[selected_name_index(ui, names)])
+                self._log.filter_by_event(names[selected_item_index(ui, names)])
             case "processes" if names:
                 self._log.keep_current_batch()
-                self._log.show_log(process=names[selected_name_index(ui, names)])
+                self._log.show_log(process=names[selected_item_index(ui, names)])
             case "log":
                 self._log.filter_by_selected_id()
             case _:
@@ -252,7 +246,7 @@ class DrillController(Controller):
             self._console.focus(PROCESSES_PANE)
             self._dashboard.show_toast("select a process with ↑ ↓, then press r to restart it")
         elif names := self._selectable_row_names():
-            self._console.execute(f"restart {names[selected_name_index(self._store.ui, names)]}")
+            self._console.execute(f"restart {names[selected_item_index(self._store.ui, names)]}")
 
     def dismiss_dialog(self) -> bool:
         """Close the dialog, so that an unbound key can act on the console. Return whether a dialog was open."""

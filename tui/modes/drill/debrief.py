@@ -29,11 +29,12 @@ from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
 from scenarios.drill.setting_change import setting_name
 from scenarios.spec.model import IncidentSpec
-from tui.modes.drill.view import (
+from tui.modes.drill.debrief_view import (
     Debrief,
     DebriefedBatch,
-    DebriefedDetail,
+    DetailReview,
     LostPoints,
+    MeasuredEffects,
     Mitigation,
     ScorePart,
     SettingEffect,
@@ -55,11 +56,14 @@ ACTION_LETTERS: dict[str, str] = {
 }
 
 
-def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effects | None) -> Debrief:
+def build_debrief(
+    drill: SavedDrill, spec: IncidentSpec, measured_effects: Effects | None, warnings: tuple[str, ...] = ()
+) -> Debrief:
     """Build the debrief of a finished drill.
 
     `measured_effects` shows how much each setting helps on its own. It comes from separate runs of the incident,
-    outside the drill, that each changed one setting. It is None if there are no such measurements.
+    outside the drill, that each changed one setting. It is None if there are no such measurements. `warnings` says
+    why stored measurements could not be loaded.
     """
     log = drill.log
     score = drill.score
@@ -78,22 +82,18 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effec
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
         is_diagnosis_correct=score.is_diagnosis_correct,
-        ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
+        counter_evidence=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
         key_signal=" ".join(spec.drill.key_evidence.split()),
         mitigations=_list_mitigations(drill, spec, meter),
         lesson=" ".join(spec.drill.lesson.split()),
         action_items=_list_action_items(IncidentFacts(drill, spec)),
-        setting_effects=_effects_of_single_settings(log, measured_effects),
-        unmitigated_violations=measured_effects.unmitigated.violations if measured_effects is not None else 0,
-        minimal_fix=measured_effects.minimal_fix if measured_effects is not None else (),
-        measured_locally=measured_effects is not None and measured_effects.measured_locally,
-        measurable=spec.slug != LAB,
+        effects=None if spec.slug == LAB else _summarize_effects(log, measured_effects, warnings),
         summary=last_note(log),
         penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
         incomparable_reason=explain_incomparability(drill),
         pins=score.pins,
-        detail=_build_detail(drill),
+        detail_review=_build_detail(drill),
         command_argument=command_argument(spec.slug),
         impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
@@ -101,12 +101,12 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effec
     )
 
 
-def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tuple[SettingEffect, ...]:
+def _summarize_effects(log: DrillLog, measured: Effects | None, warnings: tuple[str, ...]) -> MeasuredEffects:
     """List the measured effect of each setting on its own, marking those that the trainee changed."""
     if measured is None:
-        return ()
+        return MeasuredEffects(warnings=warnings)
     trainee_settings = {action.action.argument for action in log.actions if action.action.verb == Verb.MITIGATE}
-    return tuple(
+    settings = tuple(
         SettingEffect(
             effect.settings[0],
             measured.classify(effect),
@@ -115,6 +115,9 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
             _explain_served(measured, effect),
         )
         for effect in measured.single_settings
+    )
+    return MeasuredEffects(
+        settings, measured.unmitigated.violations, measured.minimal_fix, measured.measured_locally, warnings
     )
 
 
@@ -150,12 +153,12 @@ def _list_action_items(facts: IncidentFacts) -> tuple[str, ...]:
     return (*tracked, *list_untracked_fixes(facts))
 
 
-def _build_detail(drill: SavedDrill) -> DebriefedDetail | None:
+def _build_detail(drill: SavedDrill) -> DetailReview | None:
     """Return the follow-up question about the diagnosis with the trainee's answer, or None if it was not scored."""
     score = drill.score
     if score.is_detail_correct is None:
         return None
-    return DebriefedDetail(
+    return DetailReview(
         drill.log.rubric.detail_question,
         score.detail,
         score.is_detail_correct,

@@ -122,7 +122,7 @@ class DialogControls:
             self._console.update_state(dialog_value="")
         else:
             self.close_dialog()
-            if state.dialog == "diagnose" and view.detail_question and not view.detail:
+            if state.dialog == "diagnose" and view.detail_question and not view.detail_answer:
                 self.prompt_for_detail()
 
     def _selected_pin(self) -> str:
@@ -158,7 +158,7 @@ class DialogControls:
             self._dashboard.show_toast("this drill has no detail question")
             return
         preview = hints(view.detail_question, DETAIL_HINT)
-        self._store.dispatch(r.PromptOpened(Prompt("detail:", "Detail:", view.detail, preview)))
+        self._store.dispatch(r.PromptOpened(Prompt("detail:", "Detail:", view.detail_answer, preview)))
 
     def on_text_key(self, command: str, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in a prompt for free text. Enter submits the text as the argument of `command`."""

@@ -1,8 +1,7 @@
 """`DrillHandle`: one on-call console's access to a drill that several consoles may share.
 
-The `DrillRun` builds one view (a snapshot of the drill's state) for all consoles. A handle adds what belongs to its
-console alone: the result of the console's search, and the older batch (one run of the service's workload) whose log the
-console has loaded.
+All consoles see the same `DrillView` of the drill. A handle adds what belongs to its console alone: the result of a log
+search, and the log of an older batch (one run of the service's workload).
 """
 
 from __future__ import annotations
@@ -14,13 +13,15 @@ from msgspec.structs import replace
 
 from scenarios.drill.search import SearchResult
 from tui.modes.drill.run import DrillRun
-from tui.modes.drill.view import Batch, DrillView
+from tui.modes.drill.view import BatchView, DrillView
 
 
 class DrillHandle:
-    """Implements the `Drill` protocol for one console.
+    """Implements the `Drill` protocol for one console. Its creator must call `refresh` when the drill's view changes.
 
-    The code that creates a handle must call `refresh` whenever the drill's view changes.
+    Attributes:
+        view: The shared view combined with this console's state.
+        on_change: Called with each new `view`.
     """
 
     SEARCH_DELAY_S = 0.0  # how long a search waits for further typing
@@ -31,7 +32,7 @@ class DrillHandle:
         self._search_result = SearchResult()
         self._searched = 0  # the number of batch runs that `_search_result` covers
         self._requested_batch = 0
-        self._older_batch: Batch | None = None
+        self._older_batch: BatchView | None = None
         self.on_change: Callable[[DrillView], None] = lambda view: None
         self.view = drill.view
 
@@ -45,6 +46,7 @@ class DrillHandle:
         self.on_change(self.view)
 
     async def run(self) -> None:
+        """Run the drill to its debrief. Each further call repeats the incident with a new seed."""
         self._search_result = SearchResult()
         self._older_batch = None
         await self._drill.run()
@@ -66,20 +68,26 @@ class DrillHandle:
                 batches = [*self._drill.session.batches]
                 is_repeated = phrase == self._search_result.phrase  # then only the new batches need searching
                 result = self._search_result if is_repeated else SearchResult(phrase)
-                self._search_result = await self._drill.search(result, batches[self._searched if is_repeated else 0 :])
+                self._search_result = await self._drill.continue_search(
+                    result, batches[self._searched if is_repeated else 0 :]
+                )
                 self._searched = len(batches)
                 self.refresh()
 
     def execute(self, line: str) -> str:
+        """Execute a typed command and return its result, if it has one. Raise `UsageError` if it is rejected."""
         return self._drill.execute(line)
 
-    def complete(self, text: str) -> tuple[str, ...]:
-        return self._drill.complete(text)
+    def list_completions(self, text: str) -> tuple[str, ...]:
+        """Return the completions of a partly typed command."""
+        return self._drill.list_completions(text)
 
-    def explain(self, text: str) -> tuple[str, ...]:
-        return self._drill.explain(text)
+    def explain_command(self, text: str) -> tuple[str, ...]:
+        """Return the help lines for a partly typed command."""
+        return self._drill.explain_command(text)
 
     def write_post_mortem(self) -> str:
+        """Write the post-mortem to the current directory and return the file name."""
         return self._drill.write_post_mortem()
 
 

@@ -8,9 +8,9 @@ from tui.shell.keys import GENERAL_KEYS
 from tui.shell.mode import Footer
 from tui.state import UiState
 
-TOPICS = {"drill": "Drill"}
+HELP_TOPICS = {"drill": "Drill"}  # `Action.group` -> its heading on the help screen
 
-# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
+# The footer's groups of keys. Each maps action names to priorities. A narrow footer drops the highest numbers first.
 _FOOTER_GROUPS = (
     {"acknowledge": 0, "severity": 2, "status-update": 2, "diagnose": 0, "mitigate": 0, "resolve": 0},
     {
@@ -38,8 +38,8 @@ _FOOTER_GROUPS = (
     {"post-mortem": 0, "repeat-drill": 0},
     GENERAL_KEYS,
 )
-# The footer label of enter in each dialog.
-ENTER_LABELS = {
+# Dialog -> the footer's label for the Enter key.
+ENTER_KEY_LABELS = {
     "diagnose": "Submit",
     "mitigate": "Apply",
     "hint": "Show hint",
@@ -48,8 +48,7 @@ ENTER_LABELS = {
     "service": "Close",
     "pins": "Show in log",
 }
-# Dialog -> its additional scopes (sets of keys that are active together). A key that is not active in the open dialog
-# closes the dialog and acts on the console.
+# Dialog -> the `Action.scope` values that it activates. Any other key closes the dialog and acts on the console.
 _DIALOG_SCOPES = {
     "diagnose": {"rows", "diagnosis"},
     "mitigate": {"rows", "mitigation"},
@@ -347,7 +346,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the key scopes that are active, which depend on the screen and the open dialog."""
+    """Return the scopes whose actions are active, which depends on the screen and the open dialog."""
     if dialog := ui.of(DrillState).dialog:
         return frozenset({"global", "general", "dialog", *_DIALOG_SCOPES.get(dialog, ())})
     return frozenset({"global", "general", "rows", "panes", "console" if ui.screen == CONSOLE_SCREEN else "debrief"})
@@ -355,5 +354,5 @@ def scopes(ui: UiState) -> frozenset[str]:
 
 def footer(ui: UiState) -> Footer:
     state = ui.of(DrillState)
-    labels = {"submit-dialog": (ENTER_LABELS[state.dialog],)} if state.dialog in ENTER_LABELS else {}
+    labels = {"submit-dialog": (ENTER_KEY_LABELS[state.dialog],)} if state.dialog in ENTER_KEY_LABELS else {}
     return Footer(_FOOTER_GROUPS, state.disabled_actions, labels)

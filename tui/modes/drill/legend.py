@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.panes.rendering import BATCH_GLYPHS
 from tui.modes.drill.state import CONSOLE_SCREEN
-from tui.modes.drill.view import BatchState
 from tui.widgets.legend import Legend, Symbol
 
 _BATCH_STATE_MEANINGS = {

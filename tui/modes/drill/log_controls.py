@@ -7,13 +7,11 @@ An *event* is a kind of log line, as counted in the METRICS pane.
 from __future__ import annotations
 
 from scenarios.drill.actions import LineId
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_searching_all_batches
-from tui.modes.drill.view import (
-    LOG_PANE,
-    BatchState,
-)
+from tui.modes.drill.view import LOG_PANE
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
 
@@ -52,7 +50,7 @@ class LogControls:
         if not is_searching_all_batches(self._store.ui):
             self.keep_current_batch()
         if entries:
-            self._console.update_state(selected_line=entries[index].reference)
+            self._console.update_state(selected_line_id=entries[index].reference)
 
     def show_other_batch(self, offset: int) -> None:
         """Show the log of the previous (`offset` = -1) or next (1) batch.
@@ -66,7 +64,7 @@ class LogControls:
         index = min(max(0, numbers.index(shown.number) + offset), len(numbers) - 1)
         newest = index == len(numbers) - 1
         self._console.update_state(
-            batch=0 if newest and offset > 0 else numbers[index], selected_line="", searches_all_batches=False
+            batch=0 if newest and offset > 0 else numbers[index], selected_line_id="", searches_all_batches=False
         )
         if not newest:
             self._dashboard.run_in_background(self._drill.load_batch(numbers[index]), "read")
@@ -74,14 +72,14 @@ class LogControls:
     def show_log(self, text: str = "", process: str = "", *, all_batches: bool = False) -> None:
         """Focus the log, and filter it by `text` and `process`."""
         self._console.focus(LOG_PANE)
-        self._console.update_state(process_filter=process, selected_line="", searches_all_batches=all_batches)
+        self._console.update_state(process_filter=process, selected_line_id="", searches_all_batches=all_batches)
         self._store.dispatch(r.FilterChanged(text))
 
     def show_line(self, line_id: LineId, text: str = "") -> None:
         """Select a line in its batch's log, filtered by `text`."""
         self.show_log(text)
         self._show_batch(line_id.batch)
-        self._console.update_state(selected_line=str(line_id))
+        self._console.update_state(selected_line_id=str(line_id))
 
     def _show_batch(self, number: int) -> None:
         self._console.update_state(batch=number)
@@ -133,4 +131,4 @@ class LogControls:
 
     def _is_following_running_batch(self) -> bool:
         batch = self._console.view.shown_batch(self._console.state.batch)
-        return not self._console.state.selected_line and batch is not None and batch.state == BatchState.RUNNING
+        return not self._console.state.selected_line_id and batch is not None and batch.state == BatchState.RUNNING

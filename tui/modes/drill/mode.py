@@ -50,7 +50,7 @@ class DrillMode(Mode["DrillController"]):
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions: ClassVar[Sequence[Action]] = keys.ACTIONS
-    topics: ClassVar[Mapping[str, str]] = keys.TOPICS
+    topics: ClassVar[Mapping[str, str]] = keys.HELP_TOPICS
 
     def __init__(self, drill: Drill | None = None) -> None:
         self._drill = drill

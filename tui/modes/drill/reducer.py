@@ -55,7 +55,7 @@ def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the log filter changes."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.kind == "/"
     if ui.pane != before.pane or ui.filter != before.filter or (is_searching and ui.prompt is not before.prompt):
-        return ui.changed(DrillState, selected_line="", selected_name="")
+        return ui.changed(DrillState, selected_line_id="", selected_item="")
     return ui
 
 
@@ -66,15 +66,15 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
     then stays on that line when newer matches arrive.
     """
     state = ui.of(DrillState)
-    if state.selected_entry is not None and state.selected_entry.reference == state.selected_line:
+    if state.selected_line_copy is not None and state.selected_line_copy.reference == state.selected_line_id:
         return ui
     entry = None
-    if state.selected_line:
+    if state.selected_line_id:
         found = log.find_matches(drill, ui).entries
-        index = log.find_line(found, state.selected_line)
+        index = log.find_line(found, state.selected_line_id)
         entry = None if index is None else found[index]
     elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
         entry = next(reversed(log.find_matches(drill, ui).entries), None)
     if entry is not None:
-        return ui.changed(DrillState, selected_line=entry.reference, selected_entry=entry)
-    return ui if state.selected_entry is None else ui.changed(DrillState, selected_entry=None)
+        return ui.changed(DrillState, selected_line_id=entry.reference, selected_line_copy=entry)
+    return ui if state.selected_line_copy is None else ui.changed(DrillState, selected_line_copy=None)

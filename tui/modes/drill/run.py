@@ -1,11 +1,13 @@
 """Runs on-call drills for the full-screen UI, and publishes their state as `DrillView`s.
 
-A drill executes a service's workload repeatedly, and each execution is a *batch*. The trainee responds to the incident
-on a screen called the *console*, and sees the results afterwards in the *debrief*. The drill logic itself is in a
-*session* (`scenarios.drill`), which the plain-text `faultline drill --lines` also uses.
+The layers, from the inside out:
 
-Invariant: the logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`,
-which is the drill's hidden schedule of batches and faults.
+- A `DrillSession` has the drill logic, which the plain-text `faultline drill --lines` also uses.
+- A `DrillRun` adds checkpoints, saving and one view that all consoles share.
+- A `DrillHandle` adds the state of one console, which is the screen of one participant.
+
+Invariant: the logs and metrics in a view come from what the batches (runs of the service's workload) actually recorded.
+They never come from the `Plan`, which is the drill's hidden schedule of batches and faults.
 """
 
 from __future__ import annotations
@@ -46,11 +48,13 @@ from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times
 from scenarios.drill.team import Member, Team
+from scenarios.drill.trends import BatchState
 from scenarios.run.runner import choose_seed
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
-from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
+from tui.modes.drill.debrief_view import Debrief
+from tui.modes.drill.view import NO_DRILL, BatchView, DrillView, Hint, Page, ServiceSetting
 
 VIEW_UPDATE_INTERVAL_S = 0.5
 
@@ -65,14 +69,14 @@ class DrillOptions(msgspec.Struct, frozen=True):
         backends: The URLs of external servers, by backend name.
         runs_dir: Where the batches write their records.
         history_dir: Where drills are saved; None disables saving.
-        effects_dir: Where `faultline matrix` saved how each setting affects the incident; used for the debrief.
+        matrix_results_dir: Where `faultline matrix --save` stored its measurements, which the debrief shows.
         blind: Whether the incident's name is hidden until the debrief.
         checkpoint: The interrupted drill to resume.
         trainee: The name that is stored in the result.
         result_file: The path to which the result will be written (`--out`). Here it is only saved in checkpoints.
         on_finished: Called with each drill as soon as it is scored. It must not raise.
         theme: The console's color theme; "" for the configured one.
-        around_session: Returns a context manager in which the given session runs, for example to export its metrics.
+        session_context: Returns a context manager to enter while the given session runs, such as a metrics exporter.
         team: The participants of a team drill; None for a solo drill.
     """
 
@@ -92,18 +96,15 @@ class DrillOptions(msgspec.Struct, frozen=True):
     on_finished: Callable[[SavedDrill], None] = lambda drill: None
     theme: str = ""
     ascii_only: bool = False
-    around_session: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
+    session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
 
 
 class DrillRun:
     """Runs one drill at a time and executes the trainee's commands. Calls `on_change(view)` after every change.
 
-    Several consoles can share it. Each keeps its own state in a `tui.modes.drill.handle.DrillHandle`.
-
     Attributes:
-        archive_lock: Serializes access to the stored logs of completed batches. Hold it when calling `search` or
-            `read_batch`.
+        archive_lock: Serializes access to the stored logs. Hold it when calling `continue_search` or `read_batch`.
     """
 
     def __init__(self, options: DrillOptions) -> None:
@@ -218,11 +219,11 @@ class DrillRun:
         slug = self._options.spec.slug
         warnings: list[str] = []
         measured = load_effects(self._options.effects_dir, slug, warnings.append) if slug != LAB else None
-        return replace(build_debrief(drill, self._options.spec, measured), warnings=tuple(warnings))
+        return build_debrief(drill, self._options.spec, measured, tuple(warnings))
 
     async def _run_session(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
-        async with self._options.around_session(self._session), asyncio.TaskGroup() as tasks:
+        async with self._options.session_context(self._session), asyncio.TaskGroup() as tasks:
             reporter = tasks.create_task(self._report_progress())
             try:
                 return await self._session.run()
@@ -257,25 +258,25 @@ class DrillRun:
         self.update_view()
         return result
 
-    def complete(self, text: str) -> tuple[str, ...]:
+    def list_completions(self, text: str) -> tuple[str, ...]:
         """Return the completions of a partly typed command."""
         processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
         return complete_line(text, self._options.spec, self._plan, tuple(processes), self._session.log_files)
 
-    def explain(self, text: str) -> tuple[str, ...]:
+    def explain_command(self, text: str) -> tuple[str, ...]:
         """Return the help lines for a partly typed command."""
         return explain_line(text, self._options.spec, self._plan)
 
-    async def read_batch(self, number: int) -> Batch | None:
+    async def read_batch(self, number: int) -> BatchView | None:
         """Return a completed batch with its log, or None if there is no such batch."""
         result = next((result for result in reversed(self._session.batches) if result.number == number), None)
         if result is None:
             return None
         return replace(_build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
-    async def search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
-        """Continue the log search `result` in more completed `batches`, and return it with their matches added."""
-        return await asyncio.to_thread(self._archive.extend_search, result, batches)
+    async def continue_search(self, so_far: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
+        """Search the logs of more completed `batches`, and return `so_far` with their matches added."""
+        return await asyncio.to_thread(self._archive.extend_search, so_far, batches)
 
     def write_post_mortem(self) -> str:
         """Write the post-mortem to the current directory and return the file name.
@@ -330,7 +331,7 @@ class DrillRun:
             has_hints=hints_used < len(spec.drill.hints),
             hints=self._list_hints(),
             hint_cost=HINT_COST,
-            is_held=session.is_held,
+            is_paused=session.is_held,
             acknowledged_s=next(
                 (action.at_s for action in session.actions if action.action.verb == Verb.ACKNOWLEDGE), None
             ),
@@ -344,7 +345,7 @@ class DrillRun:
             diagnosis_index=self._diagnosis_index(),
             summary=last_arguments.get(Verb.NOTE, ""),
             detail_question=session.detail_question,
-            detail=session.detail_answer,
+            detail_answer=session.detail_answer,
             pins=session.pins,
             severity=session.severity,
             last_update=last_arguments.get(Verb.UPDATE, ""),
@@ -382,7 +383,7 @@ class DrillRun:
         ]
         return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 
-    def _build_batch_views(self, meter: ImpactMeter) -> tuple[Batch, ...]:
+    def _build_batch_views(self, meter: ImpactMeter) -> tuple[BatchView, ...]:
         session = self._session
         batches = [
             replace(_build_batch_view(result), observation=observation, impact=meter.count([result]))
@@ -390,7 +391,7 @@ class DrillRun:
         ]
         if (observation := session.live_observation) is not None and session.current_batch is not None:
             batches.append(
-                Batch(
+                BatchView(
                     session.current_batch.number,
                     BatchState.RUNNING,
                     began_s=session.batch_began_monotonic_s - self._began_s,
@@ -405,8 +406,8 @@ class DrillRun:
         return completed or (self._session.current_batch.number if self._session.current_batch is not None else 0)
 
 
-def _build_batch_view(result: BatchResult) -> Batch:
-    return Batch(result.number, batch_state(result), result.violations, result.began_s, served=result.served)
+def _build_batch_view(result: BatchResult) -> BatchView:
+    return BatchView(result.number, batch_state(result), result.violations, result.began_s, served=result.served)
 
 
 def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:

@@ -13,10 +13,10 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, older_batch_number
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, selected_older_batch
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import PANES, DrillView
+from tui.modes.drill.view import CONSOLE_PANES, DrillView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
@@ -32,6 +32,7 @@ PANE_TITLES = {
 }
 # Panes of a wide terminal that cannot be focused, with the key that opens each as a dialog.
 SIDE_PANES = {"pins": "p", "service": "o"}
+# The height of the ALERTS pane on a normal, a wide and a small terminal.
 ALERTS_HEIGHT = 6
 ALERTS_HEIGHT_WIDE = 9
 ALERTS_HEIGHT_SMALL = 5
@@ -47,15 +48,14 @@ def count_extra_alert_lines(view: DrillView) -> int:
 class ConsoleScreen(ModeScreen):
     """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
 
-    PANES = tuple(Pane(name, PANE_TITLES[name]) for name in PANES)
+    PANES = tuple(Pane(name, PANE_TITLES[name]) for name in CONSOLE_PANES)
     VIEW = DrillView
-    TITLE = "drill_title"
+    TITLE = "drill_title"  # this and the next two name the panes (see `DrillMode.panes`) that draw the fixed rows
     SUMMARY = "batches"
     NARRATOR = "console_narrator"
     _dialog = ""
-    _older_batch_number = 0  # number of the batch shown, if it is not the newest
-    # The label of the newest batch, such as "batch 7", if the escape key would return to that batch; otherwise "".
-    _escape_hint = ""
+    _selected_older_batch: int | None = None
+    _escape_target_label = ""  # such as "batch 7", if the Escape key would return to the newest batch
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -77,17 +77,18 @@ class ConsoleScreen(ModeScreen):
         return (dialog_pane,) if self.single else (dialog_pane, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        """Update the dialog and the side panes, then repaint as `ModeScreen` does."""
         dialog = ui.of(DrillState).dialog
         if dialog != self._dialog:
             self._dialog = dialog
             self._layout_key = ()
         self.set_class(bool(dialog), "-dialog")
         assert isinstance(view, DrillView)
-        self._older_batch_number = older_batch_number(view, ui)
+        self._selected_older_batch = selected_older_batch(view, ui)
         escape_leaves_batch = (
-            self._older_batch_number and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
+            self._selected_older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
         )
-        self._escape_hint = f"batch {view.batches[-1].number}" if escape_leaves_batch else ""
+        self._escape_target_label = f"batch {view.batches[-1].number}" if escape_leaves_batch else ""
         changed = super().repaint(view, ui, position)
         if self.has_class("-wide") and not self.single:
             changed += sum(self._paint_side_pane(name, view, ui) for name in SIDE_PANES)
@@ -102,10 +103,10 @@ class ConsoleScreen(ModeScreen):
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
-        if pane not in ("log", "processes") or not self._older_batch_number:
+        if pane not in ("log", "processes") or not self._selected_older_batch:
             return ()
-        back: Row = (("   esc ", "key"), (self._escape_hint, "dim")) if self._escape_hint else ()
-        label: Row = ((f"  batch {self._older_batch_number}", "warn"),)
+        back: Row = (("   esc ", "key"), (self._escape_target_label, "dim")) if self._escape_target_label else ()
+        label: Row = ((f"  batch {self._selected_older_batch}", "warn"),)
         return (*label, *back) if width_of((*label, *back)) <= max_width else label
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
@@ -129,14 +130,14 @@ class ConsoleScreen(ModeScreen):
         """
         small = ALERTS_HEIGHT_SMALL + item_count
         above = self.query_one("#above").styles
-        page = self.query_one("#alerts").styles
+        alerts = self.query_one("#alerts").styles
         with_changes = self.query_one("#changes").has_class("-chosen")
         if not self.single:
             above.height = ALERTS_HEIGHT_WIDE if self.has_class("-wide") else ALERTS_HEIGHT + item_count
-            page.height = "1fr"
+            alerts.height = "1fr"
         else:
             above.height = small if stacked and not with_changes else "1fr"
-            page.height = small if stacked else "1fr"
+            alerts.height = small if stacked else "1fr"
 
     def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
         if self._dialog:

@@ -20,24 +20,25 @@ class DrillState(ModeState, frozen=True):
         dialog: The open dialog; "" for none.
         dialog_index: The selected line of the dialog, or `NO_SELECTION`.
         dialog_value: In the mitigate dialog, the value chosen for the selected setting; "" follows its current value.
-        selected_line: The reference of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
-        selected_entry: A copy of that line, which stays listed if newer matches or a rerun of its batch displace it.
+        selected_line_id: The id of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
+        selected_line_copy: A copy of that line. It keeps the line on screen after newer search results have pushed it
+            out of the list, or after its batch has run again.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.
-        selected_name: The selected metric, process or change log entry.
+        selected_item: The key of the selected row in the METRICS, PROCESSES or CHANGES pane.
         batch: The number of the displayed batch (one run of the workload); 0 for the newest.
         process_filter: The process by which the log is filtered.
         previous_pane: The 1-based number of the pane that was focused before the dialog opened.
-        has_seen_metrics: Whether the METRICS pane has had the focus since the first page.
+        has_seen_metrics: Whether the METRICS pane has had the focus since the first alert.
         disabled_actions: The names of the key actions that currently have no effect.
     """
 
     dialog: Dialog | Literal[""] = ""
     dialog_index: int = 0
     dialog_value: str = ""
-    selected_line: str = ""
-    selected_entry: LogEntry | None = None
+    selected_line_id: str = ""
+    selected_line_copy: LogEntry | None = None
     searches_all_batches: bool = False
-    selected_name: str = ""
+    selected_item: str = ""
     batch: int = 0
     process_filter: str = ""
     previous_pane: int = 1

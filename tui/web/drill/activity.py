@@ -68,7 +68,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         Fact("Starts in", first_affected),
         Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})"),
         Fact("Detail question", view.detail_question),
-        Fact("Detail answer", f"{accepted} (team: {view.detail or 'none'})" if view.detail_question else ""),
+        Fact("Detail answer", f"{accepted} (team: {view.detail_answer or 'none'})" if view.detail_question else ""),
         *(Fact("Suggested hint", hint) for hint in spec.drill.hints),
     )
     return tuple(fact for fact in facts if fact.text)

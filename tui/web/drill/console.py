@@ -1,15 +1,15 @@
 """`BrowserConsole`: the screen on which one member of a team drill works, with its own focus, search and dialogs.
 
-The console handles no network connections. Its caller passes input to it and draws it. For example,
-`press("slash", "/")` opens the log search, and `draw()` then returns the new screen.
+The console handles no network connections. The caller passes in keys and clicks, and fetches the resulting screen. For
+example, `press("slash", "/")` opens the log search, and `render()` then returns the new screen.
 
-It reuses the terminal dashboard's key handling and drill controller. They call back into the console through the
+The console reuses the terminal dashboard's key handling and drill controller. They call back into it through the
 `Dashboard` protocol.
 
 Invariants:
 - Keys can trigger only the actions that the member's role allows (see `tui.web.drill.permissions`).
 - The console has no code that quits, suspends, copies, or reads or writes a file.
-- A console reads the drill's state only when it receives input or is drawn, so an unused one costs no CPU time.
+- A console reads the drill's state only when it receives input or is rendered, so an unused one costs no CPU time.
 """
 
 from __future__ import annotations
@@ -97,30 +97,30 @@ class BrowserConsole:
     def watched(self) -> str:
         """The name of the responder whose screen an instructor is watching on this console, or ""."""
         state = self.store.ui.of(TeamState)
-        return state.watched if state.page == "watch" and self.member.role == Role.INSTRUCTOR else ""
+        return state.watched if state.overlay == "watch" and self.member.role == Role.INSTRUCTOR else ""
 
     @property
     def _view(self) -> TeamView:
         return replace(self.store.get(TeamView), drill=self._handle.view)
 
-    # ---- drawing ----------------------------------------------------------------------------------------------------
+    # ---- rendering --------------------------------------------------------------------------------------------------
 
-    def draw(self, size: tuple[int, int] | None = None) -> list[Row]:
+    def render(self, size: tuple[int, int] | None = None) -> list[Row]:
         """Return the screen at the console's own size, or at `size`."""
         self.sync()
-        return self.screen.draw(self._view, self.store.ui, size or self.size, self._toast)
+        return self.screen.render(self._view, self.store.ui, size or self.size, self._toast)
 
-    def draw_watching(self, other: BrowserConsole) -> list[Row]:
+    def render_watching(self, other: BrowserConsole) -> list[Row]:
         """Return the screen of `other` at this console's size, for an instructor who is watching that responder."""
         self.sync()
         width, height = self.size
         # The rows at the bottom (messages and keys) remain this console's own.
-        bottom = self.screen.draw_bottom(self._view, self.store.ui, self.size, self._toast)
+        bottom = self.screen.render_bottom(self._view, self.store.ui, self.size, self._toast)
         if self.store.ui.prompt is None:
             bottom = bottom[-2:] if self._toast else [(), bottom[-1]]
         state = "" if self._shared.count_connections(other.member) else ", who is not connected"
         banner: Row = ((f" Watching {other.member.name}{state}. Press g to go back.".ljust(width), "prompt"),)
-        return [*other.draw((width, height - len(bottom) - 1)), banner, *bottom]
+        return [*other.render((width, height - len(bottom) - 1)), banner, *bottom]
 
     # ---- input ------------------------------------------------------------------------------------------------------
 
@@ -144,7 +144,7 @@ class BrowserConsole:
         if ui.prompt is None and line == self.size[1] - 1:
             if name := action_at(self.modes, ui, self.size[0], column):
                 self._keyboard.do(name)
-        elif ui.prompt is None and not ui.of(TeamState).page and not ui.of(DrillState).dialog:
+        elif ui.prompt is None and not ui.of(TeamState).overlay and not ui.of(DrillState).dialog:
             panes = list_focusable_panes(ui)
             if (name := self._find_pane_at(column, line)) in panes:
                 self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(name) + 1))
@@ -163,12 +163,12 @@ class BrowserConsole:
         self._toast = ()
 
     def _end_input(self) -> None:
-        """Finish an input event: limit the scroll offset of a full-screen text, and request a redraw."""
+        """Finish an input event: limit the scroll offset of the open overlay, and request a redraw."""
         state = self.store.ui.of(TeamState)
         # If the offset passed the end of the text, scrolling back would have no effect at first.
-        for box in self.row_panes(state.page) if state.top and state.page != "watch" else ():
+        for box in self.row_panes(state.overlay) if state.top and state.overlay != "watch" else ():
             top_max = max(
-                0, len(self.screen.page_text(self._view, self.store.ui, box.content_width)) - box.content_height
+                0, len(self.screen.render_overlay(self._view, self.store.ui, box.content_width)) - box.content_height
             )
             self.store.dispatch(r.StateChanged(replace(state, top=min(state.top, top_max))))
         self.on_change()
@@ -221,7 +221,7 @@ class BrowserConsole:
     def open(self, what: str, *arguments: object) -> None:
         """Open the overlay named `what`. Only "help" is available in a browser."""
         if what == "help":
-            self._controller.open_page("help")
+            self._controller.open_overlay("help")
         else:
             self._reject(what)
 
@@ -254,6 +254,6 @@ class BrowserConsole:
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
         raise NotImplementedError("the drill's controller uses no timers")
 
-    def _reject(self, what: str) -> None:
-        """Show that the feature or command `what` is not available in a browser."""
-        self.show_toast(f"{what}: {UNAVAILABLE}", bad=True)
+    def _reject(self, feature: str) -> None:
+        """Show that a feature or command is not available in a browser."""
+        self.show_toast(f"{feature}: {UNAVAILABLE}", bad=True)

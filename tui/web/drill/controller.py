@@ -28,7 +28,7 @@ from tui.state import Prompt, UiState, hints
 from tui.web.drill import keys
 from tui.web.drill.handle import MemberHandle
 from tui.web.drill.permissions import ALLOWED_QUERIES
-from tui.web.drill.view import Page, TeamState, TeamView
+from tui.web.drill.view import Overlay, TeamState, TeamView
 
 # The label and the help text of the prompt for each of the instructor's commands.
 _INSTRUCTOR_PROMPTS = {
@@ -39,15 +39,15 @@ _INSTRUCTOR_PROMPTS = {
         "Type a fault, such as `pause {0} 3s` or `crash {0}`. Press enter to inject or esc to cancel.",
     ),
 }
-# Any key without a binding closes these pages.
-_TEXT_PAGES = ("guide", "help", "team")
+# Any key without a binding closes these overlays.
+_TEXT_OVERLAYS = ("guide", "help", "team")
 
 
 class TeamMode(DrillMode):
     """The drill mode of one member in a team drill."""
 
     actions = (*DrillMode.actions, *keys.ACTIONS)
-    topics = keys.TOPICS
+    topics = keys.HELP_TOPICS
 
     def __init__(self, handle: MemberHandle) -> None:
         super().__init__(handle)
@@ -64,24 +64,24 @@ class TeamMode(DrillMode):
 
 
 class TeamController(DrillController):
-    """Handles the keys of the pages and of the instructor, and passes the others to the drill's controller."""
+    """Handles the keys of the overlays and of the instructor, and passes the others to the drill's controller."""
 
     def __init__(self, context: Context, handle: MemberHandle) -> None:
         super().__init__(context, handle)
         self._shared = handle.shared
         self._member = handle.member
-        self._home: Page = "overview" if handle.member.role == Role.INSTRUCTOR else ""
+        self._home: Overlay = "overview" if handle.member.role == Role.INSTRUCTOR else ""
         self.prompts |= {f"{command}:": partial(self._on_instructor_key, command) for command in _INSTRUCTOR_PROMPTS}
         self._handlers |= {
             "start-drill": partial(self._attempt, partial(self._shared.start, self._member)),
-            "team-page": partial(self.open_page, "team"),
-            "close-page": self._close_page,
-            "show-overview": partial(self.open_page, "overview"),
-            "show-console": partial(self.open_page, ""),
+            "team-page": partial(self.open_overlay, "team"),
+            "close-page": self._close_overlay,
+            "show-overview": partial(self.open_overlay, "overview"),
+            "show-console": partial(self.open_overlay, ""),
             "send-hint": partial(self._prompt_instructor, "hint"),
             "add-note": partial(self._prompt_instructor, "note"),
             "inject-fault": partial(self._prompt_instructor, "inject"),
-            "toggle-pause": lambda: self._instruct("resume" if self._console.view.is_held else "pause"),
+            "toggle-pause": lambda: self._instruct("resume" if self._console.view.is_paused else "pause"),
         }
 
     @property
@@ -97,53 +97,55 @@ class TeamController(DrillController):
         if number > len(responders):
             self._dashboard.show_toast(f"there is no responder {number}; press 1 to {len(responders)}", bad=True)
         else:
-            self.open_page("watch", responders[number - 1].member.name)
+            self.open_overlay("watch", responders[number - 1].member.name)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Return `ui` made consistent with the drill, such as whether it is paused. `before` is the previous state."""
         ui = super().reconcile(before, ui)
         has_started = self._store.get(TeamView).has_started
-        state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_held)
-        # The debrief (the results after the drill) has just opened, so close any open page.
+        state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_paused)
+        # The debrief (the results after the drill) has just opened, so close any open overlay.
         if before.screen == CONSOLE_SCREEN and ui.screen != CONSOLE_SCREEN:
-            state = replace(state, page="", previous_page="", top=0)
+            state = replace(state, overlay="", previous_overlay="", top=0)
         return ui.updated(state)
 
-    # ---- pages ------------------------------------------------------------------------------------------------------
+    # ---- overlays ---------------------------------------------------------------------------------------------------
 
-    def open_page(self, page: Page, watched: str = "") -> None:
-        """Show `page`, or the console for "". On the "watch" page, `watched` names the responder to observe."""
+    def open_overlay(self, overlay: Overlay, watched: str = "") -> None:
+        """Show `overlay`, or the console for "". On the "watch" overlay, `watched` names the responder to observe."""
         state = self._state
-        opened = replace(state, page=page, previous_page=state.page, top=0, watched=watched or state.watched)
+        opened = replace(
+            state, overlay=overlay, previous_overlay=state.overlay, top=0, watched=watched or state.watched
+        )
         self._store.dispatch(r.StateChanged(opened))
 
     def leave_waiting_room(self) -> None:
-        """Switch to the overview page (for the instructor) or the console (for others) when the drill starts."""
-        self.open_page(self._home)
+        """Switch to the overview overlay (for the instructor) or the console (for others) when the drill starts."""
+        self.open_overlay(self._home)
 
-    def _close_page(self) -> None:
+    def _close_overlay(self) -> None:
         state = self._state
         if not state.has_started:
-            self.open_page("guide")
-        elif state.page == "guide" or state.previous_page in _TEXT_PAGES:
-            self.open_page(self._home)
+            self.open_overlay("guide")
+        elif state.overlay == "guide" or state.previous_overlay in _TEXT_OVERLAYS:
+            self.open_overlay(self._home)
         else:
-            self.open_page(state.previous_page)
+            self.open_overlay(state.previous_overlay)
 
     def dismiss_dialog(self) -> bool:
-        """Close the open dialog or page, because the user pressed a key that has no binding there.
+        """Close the open dialog or overlay, because the user pressed a key that has no binding there.
 
         Return True if the caller should then handle the key on the screen underneath.
         """
-        if self._state.page in _TEXT_PAGES and self._state.has_started:
-            self._close_page()
+        if self._state.overlay in _TEXT_OVERLAYS and self._state.has_started:
+            self._close_overlay()
             return True
         return super().dismiss_dialog()
 
     def move(self, by: int) -> None:
-        """Scroll the open page, or move the selection if no page is open."""
-        if self._state.page:
-            # `BrowserConsole` keeps the offset from passing the end of the page's text.
+        """Scroll the open overlay, or move the selection if no overlay is open."""
+        if self._state.overlay:
+            # `BrowserConsole` keeps the offset from passing the end of the overlay's text.
             self._store.dispatch(r.StateChanged(replace(self._state, top=max(0, self._state.top + by))))
         else:
             super().move(by)

@@ -10,7 +10,7 @@ from tui.shell.mode import Footer
 from tui.state import UiState
 from tui.web.drill.view import TeamState
 
-TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.TOPICS}
+TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.HELP_TOPICS}
 # The instructor's group in the footer: action names and their priorities. A narrow footer keeps the lowest numbers.
 _INSTRUCTOR_KEYS = {
     "watch-responder": 0,
@@ -118,13 +118,13 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active key scopes (sets of keys). They depend on which full-screen page, such as the help, is open."""
+    """Return the scopes whose actions are active, which depends on the open overlay, such as the help."""
     state = ui.of(TeamState)
-    if state.page == "guide" and not state.has_started:
+    if state.overlay == "guide" and not state.has_started:
         return frozenset({"global", "rows", "waiting"})
-    if state.page in ("guide", "help", "team"):
+    if state.overlay in ("guide", "help", "team"):
         return frozenset({"rows", "page"})
-    if state.page:
+    if state.overlay:
         return frozenset({"global", "rows", "team", "instructor"})
     if ui.of(DrillState).dialog:
         return drill_keys.scopes(ui)
@@ -136,7 +136,7 @@ def footer(ui: UiState) -> Footer:
     drill = drill_keys.footer(ui)
     *drill_groups, general = drill.groups
     hidden = {*ui.of(DrillState).disabled_actions}
-    hidden |= {"overview": {"show-overview"}, "": {"show-console", "add-note"}}.get(state.page, set())
+    hidden |= {"overview": {"show-overview"}, "": {"show-console", "add-note"}}.get(state.overlay, set())
     labels = {**drill.labels, "toggle-pause": ("Resume" if state.is_paused else "Pause",)}
     groups = ({"start-drill": 0, "close-page": 0}, _INSTRUCTOR_KEYS, *drill_groups, {"team-page": 2, **general})
     return Footer(groups, hidden, labels)

@@ -17,7 +17,7 @@ from tui.modes.drill.screens import (
     count_extra_alert_lines,
 )
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import DEBRIEF_PANES, PANES, DrillView
+from tui.modes.drill.view import CONSOLE_PANES, DEBRIEF_PANES, DrillView
 from tui.shell.screen import MULTI_PANE_SIZE, WIDE_SIZE
 from tui.state import UiState
 from tui.web.drill.view import TeamState, TeamView
@@ -51,7 +51,7 @@ def list_focusable_panes(ui: UiState) -> tuple[str, ...]:
     """Return the panes of the console or the debrief in tab order. An open dialog is the only focusable pane."""
     if ui.of(DrillState).dialog:
         return (DIALOG_PANE,)
-    return PANES if ui.screen == CONSOLE_SCREEN else DEBRIEF_PANES
+    return CONSOLE_PANES if ui.screen == CONSOLE_SCREEN else DEBRIEF_PANES
 
 
 def find_focused_pane(ui: UiState) -> str:
@@ -67,11 +67,11 @@ def is_small(size: tuple[int, int]) -> bool:
 def arrange(view: TeamView, ui: UiState, size: tuple[int, int], height: int) -> list[Band]:
     """Return the bands of the body, from top to bottom. `size` is that of the screen, and `height` that of its body."""
     width = size[0]
-    page = ui.of(TeamState).page
-    if page == "overview":
+    overlay = ui.of(TeamState).overlay
+    if overlay == "overview":
         return _arrange_overview(view, size, height)
-    if page:
-        return [_band(width, height, {page: 1})]
+    if overlay:
+        return [_band(width, height, {overlay: 1})]
     if ui.zoom or is_small(size):
         return _arrange_single(view.drill, ui, width, height)
     if ui.screen == CONSOLE_SCREEN:
@@ -106,7 +106,7 @@ def _arrange_single(view: DrillView, ui: UiState, width: int, height: int) -> li
     A zoomed pane, a dialog or a pane of the debrief is shown alone.
     """
     focused = find_focused_pane(ui)
-    if ui.zoom or focused not in PANES:
+    if ui.zoom or focused not in CONSOLE_PANES:
         return [_band(width, height, {focused: 1})]
     alerts_height = ALERTS_HEIGHT_SMALL + count_extra_alert_lines(view)
     below = "log" if focused == "alerts" else focused

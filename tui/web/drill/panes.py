@@ -1,6 +1,7 @@
-"""Renders what a team drill adds to the on-call console: the team bar, the team's panes and the full-screen texts.
+"""Renders what a team drill adds to the on-call console. All functions are pure.
 
-All functions are pure.
+That is a team bar, a line that suggests the next step, the roster and activity panes, and three full-screen overlays:
+the guide, the team and the ground truth.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ _INTRODUCTION = (
     "This is an on-call drill. A small service processes requests in batches. After a few healthy batches, an "
     "incident begins. The responders are paged, find the root cause in the metrics and logs, and mitigate it."
 )
-_READING_STEPS = (
+_READ_ONLY_KEY_HINTS = (
     ("tab ↑ ↓", "Switch panes and select rows. You can also click a pane."),
     ("/", "Search the logs."),
 )
-_RESPONDER_STEPS = (
+_RESPONDER_KEY_HINTS = (
     ("a", "Acknowledge the page."),
-    *_READING_STEPS,
+    *_READ_ONLY_KEY_HINTS,
     ("e", "Pin a log line as evidence."),
     ("d", "Diagnose the root cause. Only the team's latest diagnosis is scored."),
     ("m", "Mitigate by changing a setting. Consult the team first: needless changes cost points."),
@@ -45,14 +46,14 @@ _GUIDES = {
     Role.COMMANDER: (
         "You lead the response. Only you can set the severity, post status updates and resolve the incident.",
         (
-            *_RESPONDER_STEPS,
+            *_RESPONDER_KEY_HINTS,
             ("s u", "Set the severity, and post status updates regularly."),
             ("D", "Resolve the incident after the service has recovered."),
         ),
     ),
     Role.RESPONDER: (
         "You investigate and mitigate. {commander} sets the severity, posts status updates and resolves the incident.",
-        _RESPONDER_STEPS,
+        _RESPONDER_KEY_HINTS,
     ),
     Role.INSTRUCTOR: (
         "You will see the root cause when the drill starts, so do not share your screen. Your actions appear in the "
@@ -65,32 +66,32 @@ _GUIDES = {
             ("space", "Pause or resume the drill."),
         ),
     ),
-    Role.OBSERVER: ("You can read the metrics and logs, but you cannot change anything.", _READING_STEPS),
+    Role.OBSERVER: ("You can read the metrics and logs, but you cannot change anything.", _READ_ONLY_KEY_HINTS),
 }
-_COMMON_STEPS = (("t ?", "Show the team's actions (t) or all keys (?). The bottom rows suggest the next step."),)
+_COMMON_KEY_HINTS = (("t ?", "Show the team's actions (t) or all keys (?). The bottom rows suggest the next step."),)
 _KEY_CELLS = 10
 
 
-def team_bar(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+def render_team_bar(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the user's name and role, and the latest action of the team."""
     member = view.member
     spans: list[Span] = [(" ", ""), (member.name, "title")]
     if member.name.lower() != member.role:
         spans.append((f" ({ROLE_NAMES[member.role]})", "accent"))
-    if view.drill.is_held and view.drill.in_progress:
+    if view.drill.is_paused and view.drill.in_progress:
         spans += [(" │ ", "line"), ("PAUSED", "badge.warn")]
     connected = sum(responder.is_connected for responder in view.responders)
     presence = (f"{connected} of {len(view.responders)} connected", "dim")
     latest = next((event for event in reversed(view.activity) if event.actor), None)
     action: list[Span] = []
     if latest is not None:
-        action = [(" │ ", "line"), *_activity_lead(latest), (latest.text, latest.style)]
+        action = [(" │ ", "line"), *_activity_prefix(latest), (latest.text, latest.style)]
     if width_of([*spans, presence, *action]) + 3 <= width:
         spans += [(" │ ", "line"), presence]
     return fit([[*spans, *action]], width, height)
 
 
-def narrator(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+def render_next_step(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the next step for the user's role."""
     text, style = _suggest_next_step(view, ui)
     return fit(wrap_to_rows(text, width - 2, style, " ", lines_max=2), width, height)
@@ -98,12 +99,12 @@ def narrator(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
     drill = view.drill
-    page = ui.of(TeamState).page
+    overlay = ui.of(TeamState).overlay
     if not view.has_started:
         return _describe_waiting(view), "accent"
-    if page == "guide":
+    if overlay == "guide":
         return "The drill is running. Press enter to join it.", "accent"
-    if page in ("help", "team"):
+    if overlay in ("help", "team"):
         return "Scroll with ↑ ↓. Press esc to go back.", "text"
     if drill.debrief is not None:
         outcome, style = debrief_narrator.describe_outcome(drill.debrief)
@@ -114,12 +115,12 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
         return console_narrator.suggest_next_step(drill, ui)
     if ui.of(DrillState).dialog:
         return "Scroll with ↑ ↓. Press esc to go back.", "text"
-    if page == "overview" and drill.is_held:
+    if overlay == "overview" and drill.is_paused:
         return (
             "The drill is paused: no new batch starts and the scoring clock is stopped. Press space to resume.",
             "warn",
         )
-    if page == "overview":
+    if overlay == "overview":
         return "Press a responder's number to watch their screen. If the team is stuck, press h to send a hint.", "text"
     return "This console is read-only. Press tab to move between panes, ↑ ↓ to scroll, or / to search the logs.", "text"
 
@@ -132,30 +133,30 @@ def _describe_waiting(view: TeamView) -> str:
     return f"{attendance} Waiting for {view.commander_name}, the instructor or the host to start the drill."
 
 
-def guide_text(view: TeamView, width: int) -> list[Row]:
-    """Return the introduction for a newcomer: the role, its main keys, and who else takes part."""
+def render_guide(view: TeamView, width: int) -> list[Row]:
+    """Render the introduction for a newcomer: the role, its main keys, and who else takes part."""
     member = view.member
     width = min(width, TEXT_CELLS_MAX)
-    duties, steps = _GUIDES[member.role]
+    duties, key_hints = _GUIDES[member.role]
     article = {Role.RESPONDER: "a", Role.OBSERVER: "an"}.get(member.role, "the")
     greeting = "You are" if member.name.lower() == member.role else f"{member.name}, you are"
     rows: list[Row] = [((f" {greeting} {article} {ROLE_NAMES[member.role]}.", "title"),)]
     rows += _paragraph(duties.format(commander=view.commander_name), width)
     rows += [(), *_paragraph(_INTRODUCTION, width), ()]
-    for key, text in (*steps, *_COMMON_STEPS):
+    for key, text in (*key_hints, *_COMMON_KEY_HINTS):
         rows += wrap_to_rows(text, width - 1, "text", f" {key:<{_KEY_CELLS}}", "key")
     return [*rows, (), *_roster_rows(view)]
 
 
-def team_text(view: TeamView, width: int) -> list[Row]:
-    """Return the participants, followed by all events, newest first."""
+def render_team_overlay(view: TeamView, width: int) -> list[Row]:
+    """Render the participants, followed by all events, newest first."""
     events = chain.from_iterable(_activity_rows(event, width, PARAGRAPH_LINES_MAX) for event in reversed(view.activity))
     heading: Row = ((" ACTIVITY", "heading"), (", newest first" if view.activity else ": none yet", "dim"))
     return [*_roster_rows(view), (), heading, *events]
 
 
-def ground_truth_text(view: TeamView, width: int) -> list[Row]:
-    """Return the facts about the incident. Only an instructor's view has any."""
+def render_ground_truth(view: TeamView, width: int) -> list[Row]:
+    """Render the facts about the incident. Only an instructor's view has any."""
     label_cells = max((len(fact.label) for fact in view.ground_truth), default=0) + 2
     return [
         row
@@ -166,11 +167,12 @@ def ground_truth_text(view: TeamView, width: int) -> list[Row]:
     ]
 
 
-def roster(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+def render_roster(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the participants and whether each is connected."""
     return fit(_roster_rows(view), width, height)
 
 
-def activity(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+def render_activity(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the newest events that fit, oldest first."""
     rows: list[Row] = []
     for event in reversed(view.activity):
@@ -206,14 +208,15 @@ def _participant_row(view: TeamView, participant: Participant, number: str, name
     )
 
 
-def _activity_lead(event: Activity) -> Row:
+def _activity_prefix(event: Activity) -> Row:
+    """Return the time and the actor that precede an event's text."""
     return (f"{format_minutes(event.at_s)} ", "dim"), (f"{event.actor} " if event.actor else "", "key")
 
 
 def _activity_rows(event: Activity, width: int, lines_max: int) -> list[Row]:
-    lead: Row = ((" ", ""), *_activity_lead(event))
-    first, *more = wrap_to_rows(event.text, width - 1, event.style, " " * width_of(lead), lines_max=lines_max)
-    return [(*lead, first[1]), *more]
+    prefix: Row = ((" ", ""), *_activity_prefix(event))
+    first, *more = wrap_to_rows(event.text, width - 1, event.style, " " * width_of(prefix), lines_max=lines_max)
+    return [(*prefix, first[1]), *more]
 
 
 def _paragraph(text: str, width: int) -> list[Row]:

@@ -1,9 +1,10 @@
-"""`Screen`: draws a browser console as rows of styled text, using the pane functions of the terminal console.
+"""`Screen`: renders a browser console as rows (lines) of styled text, using the pane functions of the terminal console.
 
 It needs no Textual app. A browser console therefore uses few resources, and gives a remote user no access to the host's
 command palette, clipboard or shell.
 
-A *page* is a full-screen text that covers the console, such as the help. A *band* is a row of panes of equal height.
+From top to bottom, the screen has three bars, the panes, the message area and the key footer. A *band* is a group of
+panes side by side. An *overlay*, such as the help, replaces the panes.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from itertools import chain
 from msgspec.structs import replace
 
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.rendering import older_batch_number
+from tui.modes.drill.panes.rendering import selected_older_batch
 from tui.modes.drill.screens import DIALOG_PANE, PANE_TITLES, DebriefScreen
 from tui.modes.drill.state import DrillState
 from tui.shell import help_layout
@@ -28,15 +29,19 @@ from tui.web.drill.view import TeamState, TeamView
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-TOP_ROWS = 3  # the title bar, the team bar and the batch results
-MESSAGE_ROWS = 3  # the next step and the status row, or a prompt
+TOP_ROWS = 3  # the title bar, the team bar and the results of the workload runs
+MESSAGE_ROWS = 3  # a suggestion of what to do next and the status line, or else a prompt
 _TEAM_PANES = {
-    "team_bar": panes.team_bar,
-    "narrator": panes.narrator,
-    "roster": panes.roster,
-    "activity": panes.activity,
+    "team_bar": panes.render_team_bar,
+    "narrator": panes.render_next_step,
+    "roster": panes.render_roster,
+    "activity": panes.render_activity,
 }
-_PAGE_TEXTS = {"guide": panes.guide_text, "team": panes.team_text, "overview": panes.ground_truth_text}
+_OVERLAY_RENDERERS = {
+    "guide": panes.render_guide,
+    "team": panes.render_team_overlay,
+    "overview": panes.render_ground_truth,
+}
 _TITLES = {
     **PANE_TITLES,
     **{pane.name: pane.title for pane in DebriefScreen.PANES},
@@ -54,77 +59,77 @@ _OPENING_KEYS = {"pins": "p", "service": "o", "activity": "t"}
 
 
 class Screen:
-    """Draws one console. `modes` holds the actions of the user's role.
+    """Renders one console. `allowed_modes` is restricted to the key bindings that the user's role may use.
 
     Attributes:
         painter: Holds the tracebacks of panes that failed.
     """
 
-    def __init__(self, modes: ModeSet) -> None:
-        self._modes = modes
-        self.painter = Painter(modes, dict(_TEAM_PANES))
+    def __init__(self, allowed_modes: ModeSet) -> None:
+        self._modes = allowed_modes
+        self.painter = Painter(allowed_modes, dict(_TEAM_PANES))
 
     def arrange(self, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Band]:
         """Return the bands of panes between the top bars and the message rows."""
         return arrange(view, ui, size, size[1] - TOP_ROWS - _count_message_rows(ui, size) - 1)
 
-    def draw(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
+    def render(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
         """Return the whole screen. `toast` is a temporary message as a row of one span, or an empty row for none."""
         width = size[0]
-        rows = [self._bar(name, view, ui, width) for name in ("drill_title", "team_bar", "batches")]
+        rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", "batches")]
         if not view.has_started:  # the clock and the batches mean nothing yet
             rows[0] = fit([[(" ╱╱ ", "accent"), ("faultline", "title"), (" team drill", "text")]], width, 1)[0]
         for band in self.arrange(view, ui, size):
-            framed = [self._draw_pane(box, view, ui, size) for box in band]
+            framed = [self._render_framed_pane(box, view, ui, size) for box in band]
             rows += [tuple(chain(*parts)) for parts in zip(*framed, strict=True)]
-        return [*rows, *self.draw_bottom(view, ui, size, toast)]
+        return [*rows, *self.render_bottom(view, ui, size, toast)]
 
-    def draw_bottom(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
-        """Return the message rows and the key row."""
+    def render_bottom(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
+        """Return the message area and the key footer."""
         width = size[0]
         height = _count_message_rows(ui, size)
         if ui.prompt is not None:
             rows = _pad(prompt_rows(ui.prompt, width, height), height)
         else:
             rows = _pad(self.painter.rows("narrator", view, ui, width, height - 1), height - 1)
-            rows.append(() if ui.of(TeamState).page else self._bar("drill_status", view, ui, width))
+            rows.append(() if ui.of(TeamState).overlay else self._render_bar("drill_status", view, ui, width))
             if toast:
                 lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=height)
                 rows[-len(lines) :] = lines
         return [make_row_printable(row) for row in (*rows, *key_rows(self._modes, ui, width))]
 
-    def page_text(self, view: TeamView, ui: UiState, width: int) -> list[Row]:
-        """Return all rows of the open page, including those that are scrolled out of view."""
+    def render_overlay(self, view: TeamView, ui: UiState, width: int) -> list[Row]:
+        """Return all rows of the open overlay, including those that are scrolled out of view."""
         state = ui.of(TeamState)
-        if state.page != "help":
-            return _PAGE_TEXTS[state.page](view, width)
-        below = ui.updated(replace(state, page="" if state.previous_page == "guide" else state.previous_page))
+        if state.overlay != "help":
+            return _OVERLAY_RENDERERS[state.overlay](view, width)
+        below = ui.updated(replace(state, overlay="" if state.previous_overlay == "guide" else state.previous_overlay))
         legend = self._modes.current(below).help(below).legend
         keys, _ = help_layout.key_rows(help_entries(self._modes, below), -1, {}, ui, "", width - 1)
         return [((" ", ""), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]
 
-    def _bar(self, name: str, view: TeamView, ui: UiState, width: int) -> Row:
-        return make_row_printable(next(iter(self._rows(name, view, ui, width, 1)), ()))
+    def _render_bar(self, name: str, view: TeamView, ui: UiState, width: int) -> Row:
+        return make_row_printable(next(iter(self._render_pane_content(name, view, ui, width, 1)), ()))
 
-    def _rows(self, name: str, view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    def _render_pane_content(self, name: str, view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
         return self.painter.rows(name, view if name in _TEAM_PANES else view.drill, ui, width, height)
 
-    def _draw_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
+    def _render_framed_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
         """Return a pane's rows inside its border."""
         state = ui.of(TeamState)
-        is_focused = box.name == (state.page or find_focused_pane(ui))
+        is_focused = box.name == (state.overlay or find_focused_pane(ui))
         title = DIALOG_TITLES[ui.of(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]
         head: Row = ((title, "title" if is_focused else "heading"),)
-        if box.name == state.page:
-            text = self.page_text(view, ui, box.content_width)
+        if box.name == state.overlay:
+            text = self.render_overlay(view, ui, box.content_width)
             top = min(state.top, max(0, len(text) - box.content_height))
             rows = fit(text[top:], box.content_width, box.content_height)
             hidden = len(text) - top - box.content_height
             foot: Row = (("↑↓ ", "key"), (f"{hidden} more", "dim")) if hidden > 0 else ()
         else:
-            rows = self._rows(box.name, view, ui, box.content_width, box.content_height)
+            rows = self._render_pane_content(box.name, view, ui, box.content_width, box.content_height)
             foot = _pane_footer(box.name, ui, size)
-        if box.name in ("log", "processes") and (batch := older_batch_number(view.drill, ui)):
+        if box.name in ("log", "processes") and (batch := selected_older_batch(view.drill, ui)):
             head += ((f"  batch {batch}", "warn"),)
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
@@ -141,7 +146,7 @@ class Screen:
 def _pane_footer(name: str, ui: UiState, size: tuple[int, int]) -> Row:
     if name in _OPENING_KEYS:
         return (f"{_OPENING_KEYS[name]} ", "key"), ("open", "dim")
-    if ui.of(TeamState).page or len(list_focusable_panes(ui)) == 1:
+    if ui.of(TeamState).overlay or len(list_focusable_panes(ui)) == 1:
         return ()
     if ui.zoom:
         return ("z ", "key"), ("all panes", "dim")

@@ -48,7 +48,7 @@ class SharedDrill:
         self.listeners: list[Callable[[], None]] = []
         self.revision = 0
         self._spec = options.spec
-        self._around_session = options.around_session
+        self._session_context = options.session_context
         self._start_requested = asyncio.Event()
         self._has_started = False
         self._connections = Counter[Member]()
@@ -62,7 +62,7 @@ class SharedDrill:
 
     async def run_when_started(self) -> None:
         """Wait until `start` is called, and then run the drill to its debrief."""
-        async with self._around_session(self.run.session):  # so that dashboards can be set up before the start
+        async with self._session_context(self.run.session):  # so that dashboards can be set up before the start
             await self._start_requested.wait()
         self._has_started = True
         await self.run.run()
@@ -121,7 +121,7 @@ class SharedDrill:
     def resume(self) -> None:
         """Resume a paused drill at the host's request. Raise `UsageError` if it is not paused."""
         self._require_running()
-        if not self.view.is_held:
+        if not self.view.is_paused:
             raise UsageError("the drill is not paused")
         self.run.session.set_paused(False)
         self.run.update_view()
@@ -143,7 +143,8 @@ class SharedDrill:
     def _on_drill_changed(self, view: DrillView) -> None:
         debrief = view.debrief
         if debrief is not None:
-            debrief = replace(debrief, command_argument=debrief.slug, warnings=())
+            effects = None if debrief.effects is None else replace(debrief.effects, warnings=())
+            debrief = replace(debrief, command_argument=debrief.slug, effects=effects)
         self.view = replace(view, debrief=debrief, failure=view.failure and FAILURE_NOTICE)
         self.publish()
 

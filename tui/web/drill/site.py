@@ -225,7 +225,7 @@ class DrillSite:
 
     def _render(self, console: BrowserConsole) -> Frame:
         watched = self._named.get(console.watched)
-        rows = console.draw() if watched is None else console.draw_watching(watched.console)
+        rows = console.render() if watched is None else console.render_watching(watched.console)
         style_of = self._styles.style_for_span
         base = self._styles.base
         lines = [[(text, style_of(text, name)) for text, name in row] for row in rows]

@@ -1,7 +1,6 @@
 """The data that a team drill shows in addition to a single-user drill, such as who is connected and who did what.
 
-Each member works on a screen called the *console*. A *page* covers the whole console, as the help does. It has nothing
-to do with paging an engineer.
+Each member works on a screen called the *console*. An *overlay* covers the whole console, as the help does.
 
 The *ground truth* is the set of facts about the incident, such as its root cause. Only the instructor sees it.
 """
@@ -16,13 +15,13 @@ from scenarios.drill.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 
-# The open page, or "" for none:
+# The open overlay, or "" for none:
 # - "guide" introduces the user's role, and is shown until the drill starts.
 # - "help" lists the keys.
 # - "team" lists the members and their activity.
 # - "overview" (instructor only) shows the ground truth.
 # - "watch" (instructor only) shows a responder's screen.
-Page = Literal["", "guide", "help", "team", "overview", "watch"]
+Overlay = Literal["", "guide", "help", "team", "overview", "watch"]
 OBSERVER = Member("observer", Role.OBSERVER)
 
 
@@ -80,19 +79,19 @@ class TeamView(ModeView, frozen=True):
 
 
 class TeamState(ModeState, frozen=True):
-    """The UI state that a team drill adds to a console, mainly the open page.
+    """The UI state that a team drill adds to a console, mainly the open overlay.
 
     Attributes:
-        page: The open page, or "" for none.
-        previous_page: The page that closing the help or the team page returns to.
-        top: The first visible line of the page's text.
-        watched: On the "watch" page, the name of the responder whose screen is shown.
+        overlay: The open overlay, or "" for none.
+        previous_overlay: The overlay that closing the help or the team overlay returns to.
+        top: The first visible line of the overlay's text.
+        watched: On the "watch" overlay, the name of the responder whose screen is shown.
         has_started: Whether the drill has started, which decides which keys are active.
         is_paused: Whether the instructor has paused the drill, which decides the label of the pause key.
     """
 
-    page: Page = "guide"
-    previous_page: Page = ""
+    overlay: Overlay = "guide"
+    previous_overlay: Overlay = ""
     top: int = 0
     watched: str = ""
     has_started: bool = False

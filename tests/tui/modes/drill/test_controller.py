@@ -31,9 +31,9 @@ from tests.tui.drill_views import (
 from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
-from tui.modes.drill.panes.rendering import older_batch_number
+from tui.modes.drill.panes.rendering import selected_older_batch
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import CHANGES_PANE, DEBRIEF_PANES, LOG_PANE, PANES, PROCESSES_PANE, DrillView
+from tui.modes.drill.view import CHANGES_PANE, CONSOLE_PANES, DEBRIEF_PANES, LOG_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.footer import key_rows
 from tui.shell.keyboard import Keyboard
@@ -94,10 +94,10 @@ class Driver:
         self.opened.append("leave")
 
     def pane_count(self) -> int:
-        return len(PANES)
+        return len(CONSOLE_PANES)
 
     def focused_pane(self) -> str:
-        panes = DEBRIEF_PANES if self.ui.screen == "debrief" else PANES
+        panes = DEBRIEF_PANES if self.ui.screen == "debrief" else CONSOLE_PANES
         return panes[(self.ui.pane - 1) % len(panes)]
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
@@ -259,7 +259,7 @@ def test_log_filters_while_typing_and_enter_follows_order() -> None:
     driver.press("enter", "escape")
     assert (driver.ui.filter, driver.ui.pane) == ("", LOG_PANE)
     entry = next(entry for entry in driver.entries if "order-1005" in entry.line.text)
-    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_line=entry.reference)))
+    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_line_id=entry.reference)))
     driver.press("enter")
     assert (driver.ui.filter, driver.selected) == ("order-1005", entry)
 
@@ -328,7 +328,7 @@ def test_detail_is_requested_after_the_diagnosis_only_if_the_drill_asks_for_one(
 def test_event_that_the_newest_batch_lacks_leads_to_the_last_batch_with_it() -> None:
     driver = Driver(RECOVERED)
     driver.press("tab")
-    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_name="w1 request ok")))
+    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_item="w1 request ok")))
     driver.press("enter")
     assert {entry.batch for entry in driver.entries} == {4}
 
@@ -344,7 +344,7 @@ def test_home_and_end_select_first_and_last_line() -> None:
     driver.press("tab", "tab", "home")
     assert driver.selected == driver.entries[0]
     driver.press("down", "end")
-    assert (driver.state.selected_line, driver.state.batch) == ("", 0), "it follows what is still written"
+    assert (driver.state.selected_line_id, driver.state.batch) == ("", 0), "it follows what is still written"
     assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
 
 
@@ -378,12 +378,12 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     driver.press("tab", "tab", "up", "enter")
     assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
     driver.drill.on_change(MITIGATED)
-    assert older_batch_number(driver.store.get(DrillView), driver.ui) == 3
+    assert selected_older_batch(driver.store.get(DrillView), driver.ui) == 3
     assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
     assert "esc batch 5" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("escape")
-    assert (older_batch_number(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
+    assert (selected_older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
@@ -423,9 +423,9 @@ def test_older_changes_and_alerts_are_reachable() -> None:
     assert driver.ui.scroll == 1
     driver.store.set_ui_fields(pane=CHANGES_PANE, scroll=0)
     driver.press("up")
-    assert driver.state.selected_name == "1.0 ttl_ms=1"
+    assert driver.state.selected_item == "1.0 ttl_ms=1"
     driver.press("down", "down")
-    assert driver.state.selected_name == "2.0 ttl_ms=2"
+    assert driver.state.selected_item == "2.0 ttl_ms=2"
 
 
 @pytest.mark.parametrize(
@@ -501,8 +501,8 @@ def test_selected_batch_stays_when_next_batch_starts() -> None:
 def test_selection_follows_metric_when_order_changes() -> None:
     driver = Driver(QUIET)
     driver.press("tab", "down", "down")
-    name = driver.state.selected_name
+    name = driver.state.selected_item
     driver.drill.on_change(ACKNOWLEDGED)
-    assert driver.state.selected_name == name
+    assert driver.state.selected_item == name
     driver.press("enter")
     assert driver.ui.filter == name

@@ -35,7 +35,7 @@ def test_batch_row_and_timeline_count_the_business_unit() -> None:
 
 def test_debrief_explains_a_worse_rating_with_fewer_violations() -> None:
     drill = score_and_save(finished_log(), CARD, None, blind=True)
-    effects = build_debrief(drill, CARD, read_shipped(load_incident("token-bucket-burst").spec.slug)).setting_effects
+    effects = build_debrief(drill, CARD, read_shipped(load_incident("token-bucket-burst").spec.slug)).effects.settings
     assert [effect.setting for effect in effects if "fewer requests" in effect.served_note] == ["capacity=1"]
 
 

@@ -14,6 +14,7 @@ from scenarios.drill.observations import LATENCY, BatchObservation, Change, Obse
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import Reason
 from scenarios.drill.scoring import score_drill
+from scenarios.drill.trends import BatchState
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import (
     ACKNOWLEDGED,
@@ -33,22 +34,12 @@ from tests.tui.drill_views import (
     finished_log,
 )
 from tests.tui.row_text import joined_text
+from tui.modes.drill.debrief_view import MeasuredEffects, Mitigation, SettingEffect
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import (
-    LOG_PANE,
-    METRICS_PANE,
-    PANES,
-    Batch,
-    BatchState,
-    DrillView,
-    Hint,
-    Mitigation,
-    ServiceSetting,
-    SettingEffect,
-)
+from tui.modes.drill.view import CONSOLE_PANES, LOG_PANE, METRICS_PANE, BatchView, DrillView, Hint, ServiceSetting
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -63,8 +54,8 @@ UIS = {
     "searching": with_fields(CONSOLE, DrillState(process_filter="w1"), filter="order-1003"),
     "searching all": with_fields(CONSOLE, DrillState(searches_all_batches=True), filter="order-1003"),
     "nothing found": replace(CONSOLE, filter="no such text"),
-    "batch_metrics": with_fields(CONSOLE, DrillState(selected_name="payd charged"), pane=2),
-    "processes": with_fields(CONSOLE, DrillState(selected_name="w1", batch=1), pane=5),
+    "batch_metrics": with_fields(CONSOLE, DrillState(selected_item="payd charged"), pane=2),
+    "processes": with_fields(CONSOLE, DrillState(selected_item="w1", batch=1), pane=5),
     "diagnosing": with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=7)),
     "acting": with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=1, dialog_value="on")),
     "severity": with_fields(CONSOLE, DrillState(dialog="severity")),
@@ -78,7 +69,7 @@ UIS = {
 @pytest.mark.parametrize(
     "sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.exhaustive)], ids=["basic", "more"]
 )
-@pytest.mark.parametrize("name", [*PANES, *SIDE_PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
+@pytest.mark.parametrize("name", [*CONSOLE_PANES, *SIDE_PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
 def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
@@ -95,7 +86,7 @@ def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...])
                     assert all(sheet.is_defined(style) for _, style in row for sheet in sheets), (*where, row)
 
 
-@pytest.mark.parametrize("name", [*PANES, "console_narrator"])
+@pytest.mark.parametrize("name", [*CONSOLE_PANES, "console_narrator"])
 def test_no_pane_is_ever_empty(name: str) -> None:
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
@@ -106,7 +97,7 @@ def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
     result = "\n".join(
         joined_text(MODES.load_selector(name)(view, ui, 118, 60))
-        for name in (*PANES, *SIDE_PANES, "console_dialog", *BARS)
+        for name in (*CONSOLE_PANES, *SIDE_PANES, "console_dialog", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
         for ui in UIS.values()
@@ -143,9 +134,9 @@ def test_alert_shows_its_state_and_current_value() -> None:
 
 
 def test_chart_shows_the_current_value_and_the_baseline() -> None:
-    def batch(number: int, state: BatchState, p99_ms: float) -> Batch:
+    def batch(number: int, state: BatchState, p99_ms: float) -> BatchView:
         signals = (Signal(LATENCY, " ms", p99_ms, (p99_ms, None, 0.0)),)
-        return Batch(number, state, observation=BatchObservation(signals=signals))
+        return BatchView(number, state, observation=BatchObservation(signals=signals))
 
     history = (batch(1, BatchState.CLEAN, 10), batch(2, BatchState.CLEAN, 30), batch(3, BatchState.IMPACTED, 900))
     text = pane_text("batch_metrics", replace(QUIET, batches=history), size=(52, 5))
@@ -167,7 +158,7 @@ def test_business_metric_of_every_incident_is_named_in_full(width: int) -> None:
     assert titles
     for title in titles:
         observation = BatchObservation(signals=(Signal(title, "", 1_800_000, (1.0,)),))
-        view = replace(QUIET, batches=(Batch(1, BatchState.CLEAN, observation=observation),))
+        view = replace(QUIET, batches=(BatchView(1, BatchState.CLEAN, observation=observation),))
         text = pane_text("batch_metrics", view, size=(width, 10))
         assert title in text
         assert "1800000 1800000" in text
@@ -272,7 +263,7 @@ def test_setting_effect_and_reason_share_a_row() -> None:
             "protocol=saga", Rating.MITIGATES, 0, was_applied=False, served_note="71% served, 41% without it"
         ),
     )
-    view = replace(RECOVERED, debrief=replace(result, setting_effects=alone, unmitigated_violations=7))
+    view = replace(RECOVERED, debrief=replace(result, effects=MeasuredEffects(alone, unmitigated_violations=7)))
     text = joined_text(mitigations.rows(view, ui_state(), 90, 12))
     assert "protocol=saga 0 reduces impact: 71% served, 41% without it" in text
     assert "no change 7" in text
@@ -289,7 +280,7 @@ def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
     result = debriefed().debrief
     assert result is not None
     for measurable in (True, False):
-        view = replace(RECOVERED, debrief=replace(result, setting_effects=(), measurable=measurable))
+        view = replace(RECOVERED, debrief=replace(result, effects=MeasuredEffects() if measurable else None))
         assert ("matrix" in joined_text(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
@@ -337,7 +328,7 @@ OFTEN_PAGED = replace(ACKNOWLEDGED, alerts=tuple(replace(FIRING, message=f"{k} c
 @pytest.mark.parametrize("pane", ["alerts", "batch_metrics", "changes", "processes"])
 def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
-    ui = with_fields(CONSOLE, DrillState(), pane=1 + PANES.index(pane))
+    ui = with_fields(CONSOLE, DrillState(), pane=1 + CONSOLE_PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
     room = MODES.load_selector(pane)(view, ui, 70, 40)
     assert " more" not in joined_text(room)
@@ -355,7 +346,7 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     assert last in joined_text(
         MODES.load_selector(pane)(
             view,
-            with_fields(ui, DrillState(selected_name={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20),
+            with_fields(ui, DrillState(selected_item={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20),
             70,
             4,
         )
@@ -372,7 +363,7 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
 
 
 def selecting(view: DrillView, index: int) -> UiState:
-    return with_fields(CONSOLE, DrillState(selected_line=log.matching_entries(view, CONSOLE)[index].reference))
+    return with_fields(CONSOLE, DrillState(selected_line_id=log.matching_entries(view, CONSOLE)[index].reference))
 
 
 def numbered(*lines: ObservedLine) -> tuple[ObservedLine, ...]:
@@ -411,7 +402,9 @@ def test_following_again_picks_next_id_in_line() -> None:
     view = replace(
         ACKNOWLEDGED,
         batches=(
-            Batch(1, BatchState.IMPACTED, 5, observation=BatchObservation(lines=numbered(*blocked, *asked, *others))),
+            BatchView(
+                1, BatchState.IMPACTED, 5, observation=BatchObservation(lines=numbered(*blocked, *asked, *others))
+            ),
         ),
     )
     ui = selecting(view, 3)
@@ -433,7 +426,7 @@ def test_follow_prefers_key_to_process_name() -> None:
     seen = BatchObservation(
         lines=numbered(*hints, *others, said), processes=(ObservedProcess("db5", True, 1, 1, None),)
     )
-    view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.IMPACTED, 5, observation=seen),))
+    view = replace(ACKNOWLEDGED, batches=(BatchView(1, BatchState.IMPACTED, 5, observation=seen),))
     assert log.find_correlation_id(view, selecting(view, 3)) == "shared-1"
     assert log.find_correlation_id(view, selecting(view, 40)) == "db5"
 
@@ -449,7 +442,7 @@ SENTENCES = [
     (replace(INVESTIGATING, now_s=120.0), "press h for a hint"),
     (replace(INVESTIGATING, update_age_s=150.0), "Press u to post another"),
     (replace(INVESTIGATING, pins=MITIGATED.pins), "press d to diagnose"),
-    (replace(DIAGNOSED, detail=""), "press d, then t"),
+    (replace(DIAGNOSED, detail_answer=""), "press d, then t"),
     (DIAGNOSED, "Press m to mitigate"),
     (MITIGATED, "Wait for the next batch"),
     (replace(MITIGATED, severity=None), "Press s"),
@@ -496,7 +489,8 @@ def test_narrator_says_enter_submits_selected_diagnosis() -> None:
 @pytest.mark.parametrize("alone", [(), (SettingEffect("fencing=on", Rating.FIXES, 0, was_applied=True),)])
 def test_debrief_reports_an_unusable_effects_file(alone):
     view = replace(
-        RECOVERED, debrief=replace(debriefed().debrief, setting_effects=alone, warnings=("effects.json is damaged",))
+        RECOVERED,
+        debrief=replace(debriefed().debrief, effects=MeasuredEffects(alone, warnings=("effects.json is damaged",))),
     )
     assert "effects.json is damaged" in joined_text(mitigations.rows(view, ui_state(), 90, 20))
 
@@ -505,7 +499,7 @@ def test_debrief_reports_an_unusable_effects_file(alone):
 def test_long_log_lines_wrap(pane):
     texts = [f"request ok order=order-{k} " + "note=long " * 9 + f"token={k}" for k in range(20)]
     lines = tuple(ObservedLine(k, "history/w1", text, number=k) for k, text in enumerate(texts))
-    view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.CLEAN, observation=BatchObservation(lines=lines)),))
+    view = replace(ACKNOWLEDGED, batches=(BatchView(1, BatchState.CLEAN, observation=BatchObservation(lines=lines)),))
     shown = joined_text(log.rows(view, replace(CONSOLE, pane=pane), 78, 11))
     assert "…" not in shown
     assert [text for text in texts if text in shown] == texts[-5:]
@@ -525,7 +519,7 @@ def test_settings_and_alerts_of_every_incident_fit(spec):
 
 @pytest.mark.parametrize(("state", "is_immediate"), [(BatchState.RUNNING, True), (BatchState.CLEAN, False)])
 def test_live_setting_applies_immediately_only_while_a_batch_runs(state, is_immediate):
-    view = replace(ACKNOWLEDGED, batches=(Batch(1, state),))
+    view = replace(ACKNOWLEDGED, batches=(BatchView(1, state),))
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
     assert ("immediately" in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))) == is_immediate
 
@@ -538,5 +532,5 @@ def test_long_metric_name_is_not_truncated():
 
 def test_rating_of_a_long_setting_is_not_truncated():
     effect = SettingEffect("delivery=qos1-persistent", Rating.PART_OF_FIX, 12, was_applied=False)
-    view = replace(RECOVERED, debrief=replace(debriefed().debrief, setting_effects=(effect,)))
+    view = replace(RECOVERED, debrief=replace(debriefed().debrief, effects=MeasuredEffects((effect,))))
     assert Rating.PART_OF_FIX.text in joined_text(mitigations.rows(view, ui_state(), 46, 20))

@@ -11,14 +11,14 @@ from tests.tui.drill_views import ACKNOWLEDGED, INVESTIGATING, batches
 from tests.tui.modes.drill.test_controller import Driver
 from tests.tui.row_text import joined_text
 from tui.modes.drill.panes import dialog
-from tui.modes.drill.view import Batch, DrillView
+from tui.modes.drill.view import BatchView, DrillView
 
 RUNNING = replace(INVESTIGATING, batches=batches("✓✓▸"))
 DISCARDED = replace(INVESTIGATING, batches=batches("✓✓?"))
 SEARCH_KEYS = ("slash", *"order", "enter")
 
 
-def with_lines(batch: Batch, count: int) -> Batch:
+def with_lines(batch: BatchView, count: int) -> BatchView:
     return replace(batch, observation=replace(batch.observation, lines=batch.observation.lines[:count]))
 
 

@@ -22,4 +22,4 @@ def press(console: BrowserConsole, *keys: str) -> None:
 
 
 def text_of(console: BrowserConsole) -> str:
-    return "\n".join("".join(text for text, _ in row).rstrip() for row in console.draw())
+    return "\n".join("".join(text for text, _ in row).rstrip() for row in console.render())

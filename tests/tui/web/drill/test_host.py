@@ -95,7 +95,7 @@ async def test_host_resumes_for_an_absent_instructor(drill: SteppedDrill) -> Non
     prompt, _ = open_prompt(drill)
     await drill.start()
     drill.shared.instruct(INSTRUCTOR, "pause", print)
-    assert drill.shared.view.is_held
+    assert drill.shared.view.is_paused
     prompt.execute("resume")
     assert not drill.session.is_held
 

@@ -33,17 +33,17 @@ async def test_every_screen_fills_every_size(drill: SteppedDrill, member: Member
     for name in ("山田太郎", "<img src=x>", "[bold]x", "W" * 24, "e", "f"):
         drill.shared.team.add(name, Role.RESPONDER)
     consoles = [BrowserConsole(drill.shared, member, print)]
-    assert_fits(consoles[0].draw((80, 24)), (80, 24))
+    assert_fits(consoles[0].render((80, 24)), (80, 24))
     await drill.run_to_page()
     for keys in ("", "t", "?", "c z", "c tab", "c d", "c :", "c o", "i"):
         consoles.append(console := open_console(drill, member))
         press(console, *keys.split())
     for size in SIZES:
         for console in consoles:
-            assert_fits(console.draw(size), size)
+            assert_fits(console.render(size), size)
     await drill.run_to_debrief()
     for size in SIZES:
-        assert_fits(consoles[1].draw(size), size)
+        assert_fits(consoles[1].render(size), size)
     assert [console.screen.painter.tracebacks for console in consoles] == [{}] * len(consoles)
 
 
@@ -57,7 +57,7 @@ async def test_watched_screen_fits_above_the_instructors_prompt(drill: SteppedDr
     for key in ("2", "9", "8", "i"):
         press(instructor, key)
         assert instructor.watched == BOB.name
-        assert_fits(instructor.draw_watching(bob), size)
+        assert_fits(instructor.render_watching(bob), size)
 
 
 async def test_browser_has_every_pane_of_the_terminal(drill: SteppedDrill) -> None:
@@ -84,7 +84,7 @@ async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(
     press(console, "up")
     assert text_of(console) != end
     press(console, "escape")
-    assert (console.store.ui.of(TeamState).page, console.watched) == ("watch", BOB.name)
+    assert (console.store.ui.of(TeamState).overlay, console.watched) == ("watch", BOB.name)
 
 
 async def test_responder_is_not_advised_to_use_the_commanders_keys(drill: SteppedDrill) -> None:

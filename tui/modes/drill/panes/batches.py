@@ -5,9 +5,10 @@ The selected batch, whose log the console displays, is highlighted.
 
 from __future__ import annotations
 
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
@@ -24,7 +25,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         status = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
     elif view.is_rerunning_unmitigated:
         status = "comparison batch running "
-    elif view.is_held:
+    elif view.is_paused:
         status = "paused by the instructor "
     elif newest.number == view.batches_max or (view.has_accepted_resolve and view.recovered):
         status = "last batch "

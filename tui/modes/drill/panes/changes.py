@@ -15,7 +15,7 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def change_ids(view: DrillView) -> list[str]:
-    """Return an identifier for each change, as stored in `DrillState.selected_name` when the change is selected."""
+    """Return an identifier for each change, as stored in `DrillState.selected_item` when the change is selected."""
     return [f"{change.at_s} {change.text}" for change in view.changes]
 
 
@@ -23,7 +23,7 @@ def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
     keys = change_ids(view)
-    return keys.index(state.selected_name) if state.selected_name in keys else len(keys) - 1
+    return keys.index(state.selected_item) if state.selected_item in keys else len(keys) - 1
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:

@@ -15,9 +15,9 @@ from math import ceil
 from typing import NamedTuple
 
 from scenarios.drill.observations import Signal
-from scenarios.drill.trends import SignalTrend, format_measurement, latest_measured_index
+from scenarios.drill.trends import BatchState, SignalTrend, format_measurement, latest_measured_index
 from tui.modes.drill.panes.rendering import deviation_arrow
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import pad

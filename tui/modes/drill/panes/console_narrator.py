@@ -5,10 +5,11 @@ A page is an alert sent to the trainee. A batch is one run of the service's work
 
 from __future__ import annotations
 
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import NO_SELECTION, DrillState
-from tui.modes.drill.view import METRICS_PANE, PANES, BatchState, DrillView
+from tui.modes.drill.view import CONSOLE_PANES, METRICS_PANE, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -133,7 +134,7 @@ def _describe_skipped_step(view: DrillView) -> str:
         "Press s to set the severity.": view.severity is None and not view.commander,
         "Press u to post a status update.": (not view.last_update or view.is_update_due) and not view.commander,
         "Press d to diagnose.": not view.diagnosis and not view.recovered,
-        "Press d, then t, to add a detail.": bool(view.diagnosis and view.detail_question and not view.detail),
+        "Press d, then t, to add a detail.": bool(view.diagnosis and view.detail_question and not view.detail_answer),
         "Press e to pin evidence.": len(view.pins) < PINS_MIN,
     }
     return next((text for text, is_skipped in skipped.items() if is_skipped), "")
@@ -154,7 +155,7 @@ def _suggest_communication(view: DrillView) -> tuple[str, str] | None:
 
 def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     """Suggest the next step of the investigation: check metrics, read the log, pin evidence, diagnose or mitigate."""
-    if view.diagnosis and view.detail_question and not view.detail:
+    if view.diagnosis and view.detail_question and not view.detail_answer:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
     if view.diagnosis:
         return (
@@ -175,7 +176,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     elif ui.of(DrillState).has_seen_metrics:
         text = "Press tab to check LOG, CHANGES and PROCESSES, or / to search. Press e to pin evidence."
     else:
-        presses = (METRICS_PANE - ui.pane) % len(PANES)
+        presses = (METRICS_PANE - ui.pane) % len(CONSOLE_PANES)
         keys = "tab" if presses == 1 else f"tab {presses} times"
         text = f"Investigate before you change anything: press {keys} to go to METRICS and compare with the baseline."
     is_stuck = view.page_age_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.view import Debrief, DrillView
+from tui.modes.drill.debrief_view import Debrief
+from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 

@@ -100,9 +100,11 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
     )
     detail: list[Row] = []
     if view.detail_question:
-        answer = view.detail or "none (press t to answer)"
+        answer = view.detail_answer or "none (press t to answer)"
         detail += wrap_to_rows(view.detail_question, width - 2, "text", " Detail    ")
-        detail += wrap_to_rows(answer, width - 2, "accent" if view.detail else "warn", " Answer    ", lines_max=2)
+        detail += wrap_to_rows(
+            answer, width - 2, "accent" if view.detail_answer else "warn", " Answer    ", lines_max=2
+        )
     evidence = count(len(view.pins), "pin") if view.pins else "none (press e on a log line to pin it)"
     return [(), *detail, *summary, ((" Evidence  ", "dim"), (evidence, "text" if view.pins else "dim"))]
 
@@ -158,7 +160,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     )
     checklist = [("Diagnosis", view.diagnosis, "d to diagnose")]
     if view.detail_question:
-        checklist.append(("Detail", view.detail, "d and t to answer"))
+        checklist.append(("Detail", view.detail_answer, "d and t to answer"))
     checklist += [
         ("Evidence", count(len(view.pins), "pin") if view.pins else "", "e to pin a log line"),
         ("Severity", f"SEV{view.severity}" if view.severity else "", "s to set it"),

@@ -19,9 +19,10 @@ from itertools import chain
 from scenarios.drill.log_lines import LogEntry
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.search import SearchResult
+from scenarios.drill.trends import BatchState
 from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import Batch, BatchState, DrillView
+from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, width_of, window_around
@@ -75,7 +76,7 @@ def find_matches(view: DrillView, ui: UiState) -> SearchResult:
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     """Return the log lines to list: those that match the filters, plus the selected line."""
     found = find_matches(view, ui).entries
-    selected = ui.of(DrillState).selected_entry
+    selected = ui.of(DrillState).selected_line_copy
     if selected is None:
         return found
     index = find_line(found, selected.reference)
@@ -94,7 +95,7 @@ def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
     return next((index for index in same_number if shown[index].reference == reference), None)
 
 
-def _filter_batch(batch: Batch, ui: UiState) -> SearchResult:
+def _filter_batch(batch: BatchView, ui: UiState) -> SearchResult:
     found = batch.observation.search_entries(batch.number, ui.filter, ui.of(DrillState).process_filter)
     return SearchResult(ui.filter, found, {batch.number: len(found)})
 
@@ -126,7 +127,7 @@ def _batch_observation(view: DrillView, number: int) -> BatchObservation:
 
 def selected_index(log_entries: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
-    reference = ui.of(DrillState).selected_line
+    reference = ui.of(DrillState).selected_line_id
     index = find_line(log_entries, reference) if reference else None
     return len(log_entries) - 1 if index is None else index
 

@@ -1,16 +1,16 @@
-"""The METRICS pane of the on-call console: charts of the service's signals, then event counts per batch.
+"""The METRICS pane of the on-call console: charts of traffic, errors and latency, then a table of log event counts.
 
-A *batch* is one run of the service's workload. A *signal* is a service-level metric, such as traffic or latency. An
-*event* is a kind of log line. The events whose counts deviate most from the *baseline* (the healthy batches) come
-first. Pressing enter on an event shows its log lines.
+The table has a column for each batch (one run of the service's workload), and a row for each event that a process logs,
+such as "payd charged". The events whose counts deviate most from the healthy baseline batches come first. Pressing
+Enter on an event shows its log lines.
 """
 
 from __future__ import annotations
 
-from scenarios.drill.trends import EventTrend, baseline_observations, event_trends, signal_trends
+from scenarios.drill.trends import BatchState, EventTrend, baseline_observations, event_trends, signal_trends
 from tui.modes.drill.panes.charts import chart_rows
-from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_name_index
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_item_index
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
@@ -21,11 +21,12 @@ COLUMN_WIDTH = 6
 EVENT_ROWS_MIN = 3
 EVENT_ROWS_PREFERRED = 6  # the charts get taller only if this many rows remain for the event table
 CHART_ROWS_MAX = 3
+# Shown if no baseline batch had a valid result, for example because the host was overloaded.
 NO_BASELINE = " No baseline: no healthy batch has been scored."
 
 
 def sorted_event_trends(view: DrillView) -> list[EventTrend]:
-    """Return the event counts, with the largest deviation from the baseline first."""
+    """Return each event's counts per batch, with the largest deviation from the baseline first."""
     return event_trends(view.observed_batches)
 
 
@@ -50,7 +51,7 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     name_cells = _name_column_width(events, width)
     max_columns = max(1, (width - name_cells - 2) // COLUMN_WIDTH)
     first = max(0, len(view.batches) - max_columns)
-    selected = selected_name_index(ui, [event.name for event in events])
+    selected = selected_item_index(ui, [event.name for event in events])
     focused = is_focused(ui, "batch_metrics")
     shown = window_around(len(events), selected if focused else 0, height - 1)
     head: list[Span] = [
@@ -66,9 +67,9 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     ]
 
 
-def _name_column_width(metrics: list[EventTrend], width: int) -> int:
+def _name_column_width(trends: list[EventTrend], width: int) -> int:
     """Return the width of the name column: enough for the longest name, as long as two batches still fit."""
-    needed = NAME_MARGIN + max(len(metric.name) for metric in metrics)
+    needed = NAME_MARGIN + max(len(trend.name) for trend in trends)
     return max(NAME_WIDTH_MIN, min(needed, width - 2 * COLUMN_WIDTH - 2))
 
 
@@ -77,16 +78,16 @@ def _count_label(shown_count: int, total: int, key: str) -> str:
     return f" {total} events" if shown_count == total else f" {shown_count} of {total} events, {key} for more"
 
 
-def _event_row(metric: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:
+def _event_row(trend: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
-    style = "warn" if metric.deviation else "text"
-    (name,) = clip(((metric.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
+    style = "warn" if trend.deviation else "text"
+    (name,) = clip(((trend.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor" if is_selected else ""),
-        deviation_arrow(metric.deviation),
+        deviation_arrow(trend.deviation),
         name,
     ]
-    for index, count in enumerate(metric.counts[first_batch_index:]):
+    for index, count in enumerate(trend.counts[first_batch_index:]):
         pad(spans, name_width + index * COLUMN_WIDTH - 1)
         spans.append((f"{_format_count(count):>4}", "text" if count else "faint"))
     return spans

@@ -11,8 +11,9 @@ count appears beside the rating, as does the share of requests served where that
 from __future__ import annotations
 
 from scenarios.drill.rating import Rating
+from tui.modes.drill.debrief_view import Debrief, Mitigation, SettingEffect
 from tui.modes.drill.panes.rendering import visible_rows
-from tui.modes.drill.view import Debrief, DrillView, Mitigation, SettingEffect
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, join_names, pad, width_of, wrap_to_rows
 
@@ -50,24 +51,25 @@ def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
 
 def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     """Render the measured effect of each setting on its own, followed by the minimal fix."""
-    if not debrief.measurable:
+    effects = debrief.effects
+    if effects is None:
         return []
-    warnings = [row for text in debrief.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
-    if not debrief.setting_effects:
+    warnings = [row for text in effects.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
+    if not effects.settings:
         return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.command_argument), width - 2, "dim", " ")]
-    name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in debrief.setting_effects))
-    source = "measured on this host" if debrief.measured_locally else "reference measurement"
+    name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in effects.settings))
+    source = "measured on this host" if effects.measured_locally else "reference measurement"
     lines: list[Row] = [
         *warnings,
         ((" VIOLATIONS WITH ONE SETTING CHANGED", "heading"),),
-        ((f" {NO_CHANGE:<{name_cells - 1}}{debrief.unmitigated_violations:>5}", "dim"),),
+        ((f" {NO_CHANGE:<{name_cells - 1}}{effects.unmitigated_violations:>5}", "dim"),),
     ]
-    for entry in debrief.setting_effects:
+    for entry in effects.settings:
         lines += _setting_effect_rows(entry, name_cells, width)
     return [
         *lines,
         *wrap_to_rows(
-            f"Minimal fix ({source}): {join_names(debrief.minimal_fix) or 'none found'}", width - 2, "good", " "
+            f"Minimal fix ({source}): {join_names(effects.minimal_fix) or 'none found'}", width - 2, "good", " "
         ),
     ]
 

@@ -7,9 +7,10 @@ A log gap is the time between two consecutive log lines of a process. A gap that
 from __future__ import annotations
 
 from scenarios.drill.observations import ObservedProcess
-from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_name_index
+from scenarios.drill.trends import BatchState
+from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_item_index
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, pad
@@ -32,7 +33,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     observed = displayed_processes(view, ui)
     if not observed:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
-    selected = selected_name_index(ui, [process.name for process in observed])
+    selected = selected_item_index(ui, [process.name for process in observed])
     focused = is_focused(ui, "processes")
     batch = view.shown_batch(ui.of(DrillState).batch)
     running = batch is not None and batch.state == BatchState.RUNNING

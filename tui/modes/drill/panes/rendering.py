@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from scenarios.drill.trends import BatchState
+from tui.modes.drill.debrief_view import DebriefedBatch
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DEBRIEF_PANES, PANES, Batch, BatchState, DebriefedBatch, DrillView
+from tui.modes.drill.view import CONSOLE_PANES, DEBRIEF_PANES, BatchView, DrillView
 from tui.state import Row, Span, UiState
 
 # The glyph and style for each batch state.
@@ -17,7 +19,7 @@ BATCH_GLYPHS = {
 }
 
 
-def batch_status(batch: Batch | DebriefedBatch) -> Span:
+def batch_status(batch: BatchView | DebriefedBatch) -> Span:
     """Return a batch's status label.
 
     The label is `✓` if no customer was affected, and `✖10` for a customer impact of 10. `↓40%` means no violations, but
@@ -31,7 +33,7 @@ def batch_status(batch: Batch | DebriefedBatch) -> Span:
 
 
 def deviation_arrow(deviation: float) -> Span:
-    """Return the two cells before a metric's name, which show whether it is above or below its baseline."""
+    """Return an up or down arrow for a metric that deviates from its baseline, or else blanks of the same width."""
     if not deviation:
         return ("  ", "")
     return ("↑ " if deviation > 0 else "↓ ", "warn")
@@ -48,7 +50,9 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
 
     Only the focused pane scrolls. If more lines follow, their count replaces the last visible line.
     """
-    focused = is_focused(ui, pane) if pane in PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
+    focused = (
+        is_focused(ui, pane) if pane in CONSOLE_PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
+    )
     first = min(max(0, ui.scroll), max(0, len(lines) - height)) if focused else 0
     shown = [*lines[first : first + height]]
     if len(lines) > first + height > first:
@@ -56,11 +60,11 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
     return shown
 
 
-def older_batch_number(view: DrillView, ui: UiState) -> int:
-    """Return the number of the selected batch, or 0 if it is the newest batch."""
+def selected_older_batch(view: DrillView, ui: UiState) -> int | None:
+    """Return the number of the older batch that the trainee has selected, or None while the newest batch is shown."""
     state = ui.of(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None
-    return shown.number if shown is not None and shown.number != view.batches[-1].number else 0
+    return shown.number if shown is not None and shown.number != view.batches[-1].number else None
 
 
 def is_log_filtered(ui: UiState) -> bool:
@@ -75,7 +79,7 @@ def is_searching_all_batches(ui: UiState) -> bool:
 
 def is_focused(ui: UiState, pane: str) -> bool:
     """Return whether a pane of the console has the focus. No pane has it while a dialog is open."""
-    return not ui.of(DrillState).dialog and PANES[(ui.pane - 1) % len(PANES)] == pane
+    return not ui.of(DrillState).dialog and CONSOLE_PANES[(ui.pane - 1) % len(CONSOLE_PANES)] == pane
 
 
 def overflow_key(ui: UiState, pane: str) -> str:
@@ -83,7 +87,7 @@ def overflow_key(ui: UiState, pane: str) -> str:
     return "↑↓" if is_focused(ui, pane) else "tab"
 
 
-def selected_name_index(ui: UiState, names: Sequence[str]) -> int:
-    """Return the index in `names` of the selected row (`DrillState.selected_name`), or 0 if it is not listed."""
+def selected_item_index(ui: UiState, keys: Sequence[str]) -> int:
+    """Return the index of the selected row, given the `keys` of a pane's rows. Return 0 if it is not among them."""
     state = ui.of(DrillState)
-    return names.index(state.selected_name) if state.selected_name in names else 0
+    return keys.index(state.selected_item) if state.selected_item in keys else 0

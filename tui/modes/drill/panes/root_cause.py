@@ -6,8 +6,9 @@ A *pin* is a log line that the trainee has attached as evidence.
 
 from __future__ import annotations
 
+from tui.modes.drill.debrief_view import DetailReview
 from tui.modes.drill.panes.rendering import visible_rows
-from tui.modes.drill.view import DebriefedDetail, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -26,11 +27,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ),
     ]
     parts += (
-        [("Ruled out     ", debrief.ruled_out_by, "text")]
-        if debrief.ruled_out_by and not debrief.is_diagnosis_correct
+        [("Ruled out     ", debrief.counter_evidence, "text")]
+        if debrief.counter_evidence and not debrief.is_diagnosis_correct
         else []
     )
-    parts += _detail_parts(debrief.detail) if debrief.detail is not None else []
+    parts += _detail_parts(debrief.detail_review) if debrief.detail_review is not None else []
     if debrief.expected_severity is not None:
         declared = f"declared SEV{debrief.severity}" if debrief.severity else "none declared"
         style = "good" if debrief.severity == debrief.expected_severity else "warn"
@@ -61,11 +62,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(visible_rows(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)
 
 
-def _detail_parts(detail: DebriefedDetail) -> list[tuple[str, str, str]]:
+def _detail_parts(detail: DetailReview) -> list[tuple[str, str, str]]:
     """List the detail question with its accepted answers, and the trainee's answer."""
     answer = f"{detail.answer} ({'correct' if detail.is_correct else 'incorrect'})" if detail.answer else "none given"
     return [
         ("Detail        ", detail.question, "text"),
-        ("Right answer  ", detail.accepted, "good"),
+        ("Right answer  ", detail.accepted_text, "good"),
         ("Your answer   ", answer, "good" if detail.is_correct else "warn"),
     ]

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows
-from tui.modes.drill.view import DrillView, LostPoints, ScorePart
+from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, width_of, wrap_to_rows
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.drill.panes import log
-from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, older_batch_number
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, selected_older_batch
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import LOG_PANE, DrillView
 from tui.state import Row, Span, UiState
@@ -36,7 +36,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     keys: list[tuple[str, str]] = []
     if is_log_filtered(ui) and not is_focused(ui, "processes"):
         keys.append(("esc", "all lines"))
-    elif older_batch_number(view, ui):
+    elif selected_older_batch(view, ui):
         keys.append(("esc", f"batch {view.batches[-1].number}"))
     if entries and ui.pane == LOG_PANE and not ui.observer:
         reference = entries[log.selected_index(entries, ui)].reference

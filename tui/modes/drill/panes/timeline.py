@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from scenarios.drill.trends import BatchState
+from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.panes.rendering import batch_status, format_minutes, visible_rows
-from tui.modes.drill.view import BatchState, Debrief, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrap_to_rows
 
