@@ -119,7 +119,7 @@ def test_team_result_is_no_persons_result(tmp_path: Path) -> None:
     assert [result.person for result in results] == ["Ann (Ann + Bob)", "Ann"]
     assert exclusion_reason(team) == TEAM_EXCLUSION_REASON
     (comparison,) = compare(results)
-    assert [(person.name, person.drills) for person in comparison.people] == [("Ann", 1)]
+    assert [(person.name, person.drill_count) for person in comparison.people] == [("Ann", 1)]
     assert due_times_by_slug([team]) == {}
 
 
