@@ -54,6 +54,12 @@ class Console:
         return self.has_accepted_resolve and self._journal.recovered
 
     @property
+    def would_accept_resolve(self) -> bool:
+        """Whether a `resolve` command would be accepted now."""
+        affected = self._journal.valid_affected_batches
+        return bool(affected) and affected[-1].clean
+
+    @property
     def status(self) -> str:
         """The output of the `status` command: the last batch, the last alert and whether it was acknowledged."""
         journal = self._journal
@@ -191,8 +197,7 @@ class Console:
 
     def _resolve(self) -> str:
         """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
-        affected = self._journal.valid_affected_batches
-        self.has_accepted_resolve = bool(affected) and affected[-1].clean
+        self.has_accepted_resolve = self.would_accept_resolve
         if not self.has_accepted_resolve:
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:

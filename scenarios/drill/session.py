@@ -36,7 +36,7 @@ from scenarios.drill.scoring import CURRENT_RULES_VERSION
 from scenarios.drill.team import Member, Team
 from scenarios.records.outcome import AlertFired
 
-MEMBER_ACTIONS_MAX = 500  # per responder in a team drill
+MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the commander's final `resolve`
 
 
 class DrillSession:
@@ -222,8 +222,16 @@ class DrillSession:
         if action.verb in (Verb.PIN, Verb.UNPIN) and " " in action.argument:
             # Finding a phrase can read every batch, which would stop all consoles for seconds.
             raise UsageError(f"{command}: in a team drill, search with /, then select the line and press e")
-        if sum(record.actor == member.name for record in self.actions) >= MEMBER_ACTIONS_MAX:
+        if sum(record.actor == member.name for record in self.actions) < MEMBER_ACTIONS_MAX:
+            return
+        if action.verb != Verb.RESOLVE:
             raise UsageError(f"{command}: you have reached the limit of {MEMBER_ACTIONS_MAX} actions in one drill")
+        # Only the commander can end the drill, so `resolve` must still work. To keep the log bounded, let through only
+        # the one that will be accepted.
+        if self._console.has_accepted_resolve:
+            raise UsageError(f"{command}: already accepted; the drill ends once the recovery is confirmed")
+        if not self._console.would_accept_resolve:
+            raise UsageError(f"{command}: the service has not recovered yet; try again after a clean request batch")
 
     def add_remark(self, kind: str, text: str, actor: str = "") -> None:
         """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""

@@ -12,10 +12,12 @@ from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, parse_action
 from scenarios.drill.attach import attach_to_drill, serve_drill
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.instructor import COMMANDS_MAX, Instructor
 from scenarios.drill.log import DrillLog
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.session import MEMBER_ACTIONS_MAX
 from scenarios.drill.team import MEMBERS_MAX, NAME_CHARS_MAX, RESPONDERS_MAX, Member, NotPermitted, Role, Team
 from scenarios.records.outcome import AlertFired
@@ -131,6 +133,47 @@ def test_one_responder_cannot_grow_the_log_without_bound() -> None:
     with pytest.raises(UsageError, match=str(MEMBER_ACTIONS_MAX)):
         session.perform_as(BOB, DrillAction(Verb.NOTE, "summary"))
     session.perform_as(ANN, DrillAction(Verb.NOTE, "summary"))
+
+
+def create_session_at_action_limit() -> FakeSession:
+    """Return a team session in which the commander has used all actions, and the fix is in place."""
+    session = create_team_session()
+    session.interactive = True
+    session.perform_as(BOB, DrillAction(Verb.MITIGATE, "fencing=on"))
+    for _ in range(MEMBER_ACTIONS_MAX):
+        session.perform_as(ANN, DrillAction(Verb.NOTE, "summary"))
+    return session
+
+
+def complete_affected_batch(session: FakeSession, violations: int) -> None:
+    now_s = session.now_s
+    verdict = "FAIL" if violations else "PASS"
+    result = BatchResult(len(session.batches) + 1, True, now_s, now_s, verdict, violations, {}, "/nowhere")
+    session.journal.add_batch(result, BatchObservation())
+
+
+async def test_commander_at_the_action_limit_can_resolve() -> None:
+    session = create_session_at_action_limit()
+    complete_affected_batch(session, 0)
+    complete_affected_batch(session, 0)
+    assert session.perform_as(ANN, DrillAction(Verb.RESOLVE)).startswith("incident resolved")
+    log = await session.run()
+    assert len(log.batches) == 2
+    assert (log.actions[-1].action.verb, log.actions[-1].actor) == (Verb.RESOLVE, "Ann")
+
+
+def test_only_one_accepted_resolve_is_recorded_beyond_the_action_limit() -> None:
+    session = create_session_at_action_limit()
+    complete_affected_batch(session, 10)
+    with pytest.raises(UsageError, match="has not recovered"):
+        session.perform_as(ANN, DrillAction(Verb.RESOLVE))
+    complete_affected_batch(session, 0)
+    with pytest.raises(UsageError, match=str(MEMBER_ACTIONS_MAX)):
+        session.perform_as(ANN, DrillAction(Verb.UPDATE, "recovering"))
+    assert session.perform_as(ANN, DrillAction(Verb.RESOLVE)).startswith("pending")
+    with pytest.raises(UsageError, match="already accepted"):
+        session.perform_as(ANN, DrillAction(Verb.RESOLVE))
+    assert sum(record.actor == "Ann" for record in session.actions) == MEMBER_ACTIONS_MAX + 1
 
 
 def test_repeated_acknowledgment_names_the_first_and_is_not_recorded() -> None:
