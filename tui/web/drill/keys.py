@@ -10,7 +10,7 @@ from tui.shell.mode import Footer
 from tui.state import UiState
 from tui.web.drill.view import TeamState
 
-TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.HELP_TOPICS}
+HELP_TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.HELP_TOPICS}
 # The instructor's group in the footer: action names and their priorities. A narrow footer keeps the lowest numbers.
 _INSTRUCTOR_KEYS = {
     "watch-responder": 0,
