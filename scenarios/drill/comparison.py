@@ -28,7 +28,7 @@ class DeductionCount(msgspec.Struct, frozen=True):
     """How many drills lost points for one reason, and the points that they lost in total."""
 
     code: Reason
-    drill_count: int
+    drill_count: int = msgspec.field(name="drills")
     points: float
 
 
@@ -47,10 +47,10 @@ class Summary(msgspec.Struct, frozen=True):
     """
 
     name: str
-    drill_count: int
+    drill_count: int = msgspec.field(name="drills")
     mean_score: float
-    recovered_count: int
-    diagnosed_count: int
+    recovered_count: int = msgspec.field(name="recovered")
+    diagnosed_count: int = msgspec.field(name="diagnosed")
     ack_s: float | None
     mitigate_s: float | None
     part_percents: dict[str, int]
@@ -68,9 +68,9 @@ class Comparison(msgspec.Struct, frozen=True):
         same_drills: Whether everybody ran the same incidents, seeds and levels.
     """
 
-    rules_version: int
+    rules_version: int = msgspec.field(name="rules")
     people: tuple[Summary, ...]
-    overall: Summary
+    overall: Summary = msgspec.field(name="team")
     same_drills: bool
 
 

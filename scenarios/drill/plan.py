@@ -59,6 +59,7 @@ class Plan(msgspec.Struct, frozen=True):
     Attributes:
         choices, choice_texts: The candidate root causes and their texts, in display order.
         root_cause, root_cause_id: The text and the id of the true root cause.
+        decoys: The harmless releases that are added as a distraction.
         former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
         trigger_release_ids: The ids of the releases that cause the incident; empty if an injected fault causes it.
     """

@@ -1,7 +1,8 @@
 """Shows what the trainee's setting changes did during a drill, by comparing the batches before and after them.
 
-A batch is one run of the service's workload. An example result is "10 orders charged twice (batch 3) → clean (batch
-4)".
+A batch is one run of the service's workload. A typical result reads:
+
+    10 orders charged twice (batch 3) → clean (batch 4)
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class ObservedEffect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """False if the violations or the served share got worse, else True if one improved, and else None."""
+        """False if either measure got worse, True if one improved and neither got worse, and otherwise None."""
         if self.violations_before is None or self.violations_after is None:
             return None
         # A change in the served share counts only if the lower of the two shares is below `SERVED_MIN`.

@@ -383,7 +383,7 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     driver.press("tab", "tab")
     assert "esc batch 5" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("escape")
-    assert (selected_older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
+    assert (selected_older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (None, "order-1003")
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
