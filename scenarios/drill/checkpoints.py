@@ -1,7 +1,7 @@
 """Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
 
 A checkpoint is a file with the state of the drill so far. An interrupted drill stays resumable for a few minutes
-(`history.list_resumable`). After that, the drill history lists it as unfinished, with the batches (runs of the
+(`resumable.list_resumable`). After that, the drill history lists it as unfinished, with the batches (runs of the
 service's workload) that it completed.
 
 Invariants:
@@ -18,14 +18,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.history import (
-    CHECKPOINT_NAME,
-    Checkpoint,
-    ClaimedCheckpoint,
-    format_version,
-    list_resumable,
-    write,
-)
+from scenarios.drill.resumable import CHECKPOINT_NAME, Checkpoint, ClaimedCheckpoint, list_resumable
+from scenarios.drill.saved_drill import format_version, write
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec

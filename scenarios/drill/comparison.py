@@ -15,8 +15,8 @@ from statistics import fmean, median
 import msgspec
 
 from scenarios.drill.debrief.score_breakdown import explain_incomparability
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.results import Result, find_spec
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.score import PART_NAMES, Reason
 
 WEAK_PERCENT = 70  # a score part or incident family with a lower average is a weak area

@@ -16,9 +16,9 @@ from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
 from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import Batch
+from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.setting_change import SettingChange
 
 # Text that tells the trainee when or how a command takes effect, such as the two constants below.

@@ -26,12 +26,12 @@ from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, EffectText, ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.releases import baseline_uses_fixed_variant
+from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.setting_change import SettingChange
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome

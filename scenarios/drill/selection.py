@@ -15,7 +15,8 @@ from itertools import count
 from zlib import crc32
 
 from cluster.core.errors import UsageError
-from scenarios.drill.history import SavedDrill, next_due_incident
+from scenarios.drill.practice import next_due_incident
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.spec.model import IncidentSpec
 
 SEED_COUNT = 2**32

@@ -26,12 +26,12 @@ from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import RERUN_NOTICE, Console
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
-from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.host_load import LoadProbes, LoadSamples
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.log import DrillLog, Remark, Rubric
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.scoring import CURRENT_RULES_VERSION
 from scenarios.drill.team import Member, Team
 from scenarios.records.outcome import AlertFired

@@ -38,8 +38,8 @@ from tui.cli.user_paths import drills_home, effects_home
 
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction
-    from scenarios.drill.history import ClaimedCheckpoint
     from scenarios.drill.plan import Plan
+    from scenarios.drill.resumable import ClaimedCheckpoint
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
     from tui.web.settings import ShareSettings
@@ -152,7 +152,7 @@ def command(
     """
     from scenarios.catalog import pack_directory
     from scenarios.drill.factory import plan_drill
-    from scenarios.drill.history import ClaimedCheckpoint
+    from scenarios.drill.resumable import ClaimedCheckpoint
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 

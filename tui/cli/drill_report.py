@@ -33,11 +33,11 @@ from scenarios.drill.debrief.score_breakdown import (
     explain_penalties,
 )
 from scenarios.drill.effects import load_effects
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.results import find_spec, spec_for_reports
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home

@@ -1,6 +1,6 @@
 """`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice.
 
-An incident becomes *due* some time after the user last practised it. See `scenarios.drill.history.next_due_s`.
+An incident becomes *due* some time after the user last practised it. See `scenarios.drill.practice.next_due_s`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
 
 if TYPE_CHECKING:
-    from scenarios.drill.history import SavedDrill
     from scenarios.drill.results import Result, ResultSet
+    from scenarios.drill.saved_drill import SavedDrill
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
 UNNAMED_TRAINEE = "me"  # the person shown for a drill in the user's own history that has no trainee name
@@ -163,7 +163,7 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 
 
 def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
-    from scenarios.drill.history import due_times_by_slug
+    from scenarios.drill.practice import due_times_by_slug
 
     when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
@@ -175,7 +175,7 @@ def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
 
 def _describe_resumable_drills() -> Iterable[str]:
     """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
-    from scenarios.drill.history import list_resumable
+    from scenarios.drill.resumable import list_resumable
 
     for _, drill in list_resumable(drills_home()):
         until = time.strftime("%H:%M", time.localtime(drill.resumable_until_s))
@@ -187,7 +187,7 @@ def _describe_resumable_drills() -> Iterable[str]:
 
 def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     from scenarios.catalog import load_specs
-    from scenarios.drill.history import due_times_by_slug, list_due_drills
+    from scenarios.drill.practice import due_times_by_slug, list_due_drills
 
     now_s = time.time()
     when = due_times_by_slug(drills)

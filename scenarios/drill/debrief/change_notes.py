@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.effects import Effects
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.log import DrillLog
 from scenarios.drill.rating import Rating
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.score import Assessment
 from scenarios.drill.setting_change import SettingChange
 

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter, format_count, list_failed_batches
 from scenarios.drill.log import DrillLog
 from scenarios.drill.recovery import RECOVERY_BATCHES
 from scenarios.drill.rules.v1 import RECOVERY_TARGET_FACTOR
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.score import (
     ACK_PART,
     DIAGNOSIS_PART,

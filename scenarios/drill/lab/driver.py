@@ -31,7 +31,6 @@ from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, EffectText, ResultCallback
 from scenarios.drill.ground_truth import GroundTruth, matches_detail
-from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.causes import SLOW_LEADER
@@ -41,6 +40,7 @@ from scenarios.drill.lab.operations import IDLE_VALUE
 from scenarios.drill.lab.truth import find_lab_truth
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.setting_change import SettingChange
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec

@@ -19,7 +19,6 @@ from scenarios.drill.debrief.releases import ReleaseRole, format_release, list_r
 from scenarios.drill.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.debrief.timeline import list_distinct_alerts
 from scenarios.drill.ground_truth import distinct_examples
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactSource, format_count, format_duration
 from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.postmortem.action_items import list_action_items, list_untracked_fixes
@@ -27,6 +26,7 @@ from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.postmortem.phrases import as_sentence, capitalize, format_batches
 from scenarios.drill.postmortem.timeline import describe_alert, describe_change, list_events
 from scenarios.drill.rules.assessment import is_change
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.spec.model import IncidentSpec
 
 Section = Callable[[IncidentFacts], Iterable[str]]

@@ -16,11 +16,11 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY
 from scenarios.drill.effects import is_measured_fix
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter, list_failed_batches
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.scoring import mitigation_time_s
 from scenarios.spec.model import IncidentSpec
 

@@ -10,11 +10,11 @@ from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import read_shipped
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth, InjectedFault
-from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
 from scenarios.drill.releases import baseline_uses_fixed_variant
 from scenarios.drill.rubric import build_rubric
+from scenarios.drill.saved_drill import FORMAT, SavedDrill
 from scenarios.drill.scoring import CURRENT_RULES_VERSION, score_drill
 from scenarios.records.outcome import AlertFired
 

@@ -12,15 +12,16 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
-from scenarios.drill import history
+from scenarios.drill import resumable
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.checkpoints import checkpointing, claim_checkpoint
 from scenarios.drill.factory import plan_drill
-from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable, load_all
+from scenarios.drill.history import load_all
 from scenarios.drill.log import Rubric
 from scenarios.drill.results import read_results
+from scenarios.drill.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable
 from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
@@ -129,7 +130,7 @@ def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
 def test_unresumed_drill_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lost(tmp_path, interactive_session())
     later_s = time.time() + RESUMABLE_S
-    monkeypatch.setattr(history.time, "time", lambda: later_s)
+    monkeypatch.setattr(time, "time", lambda: later_s)
     (drill,), wrong = load_all(tmp_path)
     assert (drill.ended, len(drill.log.batches), wrong) == (False, QUIET + 1, [])
     assert (claim_checkpoint(tmp_path, None), drill_state(tmp_path, 7)) == (None, "ended")
@@ -141,13 +142,13 @@ def test_resuming_too_late_is_reported(tmp_path: Path, monkeypatch: pytest.Monke
     lost(tmp_path, interactive_session())
     assert find_expired(tmp_path, None) is None, "it can still be resumed"
     later_s = time.time() + RESUMABLE_S
-    monkeypatch.setattr(history.time, "time", lambda: later_s)
+    monkeypatch.setattr(time, "time", lambda: later_s)
     monkeypatch.setattr(drill_join, "drills_home", lambda: tmp_path)
     monkeypatch.setattr(drill_join, "list_invitations", list)
     monkeypatch.setattr(drill_join, "list_running_drills", list)
     with pytest.raises(UsageError, match=r"can no longer be resumed.*10 minutes"):
         drill_join.find_drill_for_trainee(None, interactive=True)
-    later_s += history.DAY_S
+    later_s += resumable.DAY_S
     with pytest.raises(UsageError, match="no instructor is waiting"):
         drill_join.find_drill_for_trainee(None, interactive=True)
 
@@ -169,5 +170,5 @@ def test_drill_without_a_finished_batch_is_not_reported(tmp_path: Path, monkeypa
     shift = interactive_session()
     shift.restore(before)
     assert (shift.batches, shift.current_batch) == ([], None)
-    monkeypatch.setattr(history.time, "time", lambda: drill.resumable_until_s)
+    monkeypatch.setattr(time, "time", lambda: drill.resumable_until_s)
     assert load_all(tmp_path) == ([], [])

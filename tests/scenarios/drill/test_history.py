@@ -9,7 +9,10 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.history import DAY_S, FORMAT, SavedDrill, load_all, next_due_incident, next_due_s, read, save
+from scenarios.drill.history import load_all, save
+from scenarios.drill.practice import next_due_incident, next_due_s
+from scenarios.drill.resumable import DAY_S
+from scenarios.drill.saved_drill import FORMAT, SavedDrill, read
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 

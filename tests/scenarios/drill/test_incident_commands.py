@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill import history
+from scenarios.drill import history, resumable, saved_drill
 from scenarios.drill.actions import is_v1_script, parse_action, parse_drill_script
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import plan_drill
@@ -154,7 +154,7 @@ def test_resumed_drill_keeps_pins_detail_severity_and_updates() -> None:
     enter(session, "pin ledger/payd again", "detail order-1", "sev1", "update Investigating")
     log = msgspec.json.decode(msgspec.json.encode(session.log()), type=type(session.log()))
     resumed = paged_session()
-    resumed.restore(history.ClaimedCheckpoint(Path("/nowhere"), log, history.ResumeState(1.0, {}), blind=True))
+    resumed.restore(resumable.ClaimedCheckpoint(Path("/nowhere"), log, resumable.ResumeState(1.0, {}), blind=True))
     assert (resumed.pins, resumed.detail_answer, resumed.severity) == ({"1:ledger/payd:3": TEXTS[2]}, "order-1", 1)
     assert resumed.status_updates == session.status_updates != []
 
@@ -167,5 +167,5 @@ def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
     assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 2, [])
     other = load_incident("gossip-storm").spec.drill
     assert score_drill(loaded.log, other) == saved.score
-    assert history.validate(replace(saved, log=replace(saved.log, rules_version=3)))
-    assert history.validate(replace(saved, log=replace(saved.log, actions=())))
+    assert saved_drill.validate(replace(saved, log=replace(saved.log, rules_version=3)))
+    assert saved_drill.validate(replace(saved, log=replace(saved.log, actions=())))

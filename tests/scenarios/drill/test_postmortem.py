@@ -15,7 +15,6 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.debrief.change_notes import look_up_rating
 from scenarios.drill.effects import read_shipped
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
-from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem
@@ -23,6 +22,7 @@ from scenarios.drill.postmortem.action_items import PostmortemItem, list_action_
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
 from scenarios.drill.releases import Decoy
+from scenarios.drill.saved_drill import FORMAT, SavedDrill
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.selection import SEEDED_SLUGS
 from scenarios.spec.drill import ActionItem, DrillSpec

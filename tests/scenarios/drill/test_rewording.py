@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill import choices, history, plan
+from scenarios.drill import choices, plan, saved_drill
 from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
 from scenarios.drill.choices import Choice
 from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
@@ -56,7 +56,7 @@ def read_reworded(document, folder, change):
             done["deed"]["what"] = change(done["deed"]["what"])
     path = folder / "drill.json"
     path.write_text(json.dumps(document))
-    return history.read(path)
+    return saved_drill.read(path)
 
 
 def without_answer(score):
@@ -98,7 +98,7 @@ def test_ambiguous_words_at_the_console_are_not_resolved_by_a_former_wording():
 
 @pytest.mark.parametrize("path", SAVED, ids=lambda path: f"{path.parent.name}/{path.name}")
 def test_released_drill_keeps_its_score_after_rewording(path, tmp_path):
-    saved = history.read(path)
+    saved = saved_drill.read(path)
     spec = reworded_card(saved.log.plan.slug).drill
     assert saved.score.is_diagnosis_correct
     assert score_drill(saved.log, spec) == saved.score
@@ -110,7 +110,7 @@ def test_released_drill_keeps_its_score_after_rewording(path, tmp_path):
 def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points, tmp_path):
     card = load_incident(SLUG).spec
     drill = plan_drill(card, 7, 3)
-    saved = history.read(SAVED[0])
+    saved = saved_drill.read(SAVED[0])
     deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True, former_choices=drill.former_choices)
     log = replace(
         saved.log,

@@ -14,10 +14,12 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
 from scenarios.drill.comparison import TEAM_EXCLUSION_REASON, compare, exclusion_reason
 from scenarios.drill.debrief.timeline import build_timeline
-from scenarios.drill.history import SavedDrill, due_times_by_slug, read, score_and_save, write
+from scenarios.drill.history import score_and_save
 from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem, render_timeline
+from scenarios.drill.practice import due_times_by_slug
 from scenarios.drill.results import read_results
+from scenarios.drill.saved_drill import SavedDrill, read, write
 from scenarios.drill.team import Member, NotPermitted, Role
 from scenarios.drill.text_prompt import TextPrompt
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.actions import Verb
-from scenarios.drill.history import SavedDrill, load_all, write
+from scenarios.drill.history import load_all
 from scenarios.drill.log import Remark
+from scenarios.drill.saved_drill import SavedDrill, write
 from tests.released.samples import SECOND
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log

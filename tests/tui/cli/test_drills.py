@@ -13,8 +13,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.history import CHECKPOINT_NAME, DAY_S, FORMAT, Checkpoint, ResumeState, SavedDrill, save, write
+from scenarios.drill.history import save
 from scenarios.drill.log import Remark
+from scenarios.drill.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
+from scenarios.drill.saved_drill import FORMAT, SavedDrill, write
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_history import drill
 from tests.scenarios.drill.test_scoring import log

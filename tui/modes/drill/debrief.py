@@ -20,13 +20,13 @@ from scenarios.drill.debrief.observed_effects import group_changes
 from scenarios.drill.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.effects import Effects, Measurement
-from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
 from scenarios.drill.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.rating import Rating
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.setting_change import setting_name
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (

@@ -33,7 +33,7 @@ from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
+from scenarios.drill.history import save, score_and_save
 from scenarios.drill.host_load import LoadProbes
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
@@ -43,6 +43,8 @@ from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.postmortem import render_postmortem
 from scenarios.drill.recovery import clean_streak_start_s
+from scenarios.drill.resumable import ClaimedCheckpoint
+from scenarios.drill.saved_drill import SavedDrill
 from scenarios.drill.score import HINT_COST
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
