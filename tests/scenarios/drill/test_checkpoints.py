@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
-from scenarios.drill import resumable
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.batch_result import BatchResult
@@ -21,7 +20,7 @@ from scenarios.drill.factory import plan_drill
 from scenarios.drill.history import load_all
 from scenarios.drill.log import Rubric
 from scenarios.drill.results import read_results
-from scenarios.drill.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable
+from scenarios.drill.resumable import DAY_S, RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable
 from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
@@ -148,7 +147,7 @@ def test_resuming_too_late_is_reported(tmp_path: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr(drill_join, "list_running_drills", list)
     with pytest.raises(UsageError, match=r"can no longer be resumed.*10 minutes"):
         drill_join.find_drill_for_trainee(None, interactive=True)
-    later_s += resumable.DAY_S
+    later_s += DAY_S
     with pytest.raises(UsageError, match="no instructor is waiting"):
         drill_join.find_drill_for_trainee(None, interactive=True)
 

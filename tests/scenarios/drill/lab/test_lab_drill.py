@@ -78,7 +78,12 @@ def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("kind", "lever"),
-    [("hung_process-1", "restart"), ("crashed_process-1", "restart"), ("slow_leader-1", "set transfer"), ("stalled_disk-1", "set replace")],
+    [
+        ("hung_process-1", "restart"),
+        ("crashed_process-1", "restart"),
+        ("slow_leader-1", "set transfer"),
+        ("stalled_disk-1", "set replace"),
+    ],
 )
 def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
     node = pick_fault(SEED_COUNT[kind]).nodes[0]
