@@ -216,10 +216,6 @@ class World:
 
     # ---- queries ----------------------------------------------------------------------------------------------------
 
-    @property
-    def faults_applied(self) -> bytearray:  # MOVED
-        return self.schedule_run.was_applied
-
     def roster(self) -> Roster:
         """Return the current node states, against which targets such as `leader` are resolved."""
         hosts = self.hosts.values()
