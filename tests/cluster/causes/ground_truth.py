@@ -27,7 +27,7 @@ from cluster.sim.host import Host
 from cluster.sim.network import Link
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.world import World
-from cluster.storage import wal
+from cluster.storage import wal_replay
 
 
 @dataclass(frozen=True)
@@ -176,7 +176,7 @@ class DiskImage:
 
     @cached_property
     def log(self):
-        replay = wal.Replay()
+        replay = wal_replay.Replay()
         for position, segment in enumerate(self.segments, 1):
             replay.apply_segment(segment, "wal", last=position == len(self.segments))
         replay.reconcile(self.snapshot, "wal")
