@@ -95,7 +95,7 @@ class TraceMerger:
     def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
         """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
 
-        `dropped_count` is the number of reports that were dropped before this batch.
+        `dropped_count` is the number of batches that were dropped before this one.
         """
         # The count can include other nodes' reports that the supervisor dropped, so every node's trace gets a gap.
         self._drops += bool(dropped_count)

@@ -58,7 +58,7 @@ class RecordedRun(LoggedRun):
     def gap_warning(self) -> str:
         """A one-line warning if reports were dropped under load, or ""."""
         return (
-            f"{self._dropped_count:,} trace records were dropped under load: some causes are missing"
+            f"at least {self._dropped_count:,} trace records were dropped under load: some causes are missing"
             if self._dropped_count
             else ""
         )
@@ -71,7 +71,7 @@ class RecordedRun(LoggedRun):
     def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
         """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
 
-        `dropped_count` is the number of reports that were dropped before this batch.
+        `dropped_count` is the number of batches that were dropped before this one.
         """
         self._dropped_count += dropped_count
         self._merger.add_reports(node, body, dropped_count)

@@ -168,4 +168,4 @@ def test_missed_reports_are_reported_as_gaps() -> None:
     run = RecordedRun(opened(START_US, nodes=PARTITIONED.members), over=True)
     assert run.gap_warning == ""
     run.add_reports("n1", encode_turn_reports([_send_note(1, "n2")]), dropped_count=3)
-    assert run.gap_warning.startswith("3 trace records")
+    assert run.gap_warning.startswith("at least 3 trace records")
