@@ -1,13 +1,10 @@
 """The protocol-independent statements (*claims*) that make up the answer to the debugger's `why` command.
 
 Each claim is one line of the answer, stored as data. For example, `MessageLost` states that message m906 was lost
-because of a partition.
+because of a partition. A claim describes the run just after the numbered step in its `step` field ("this step"). A
+*turn* is one node's handling of one input.
 
-A run consists of numbered *steps*. Every claim has a `step`, called "this step" below, and describes the run just after
-it. The debugger can jump to that step. A *turn* is one node's handling of one input.
-
-Integer fields named `message`, `messages` or `fault` hold ids. Fields named `reason`, `command`, `evidence` or
-`observation` hold text for display, which is never parsed.
+Fields named `reason`, `command`, `evidence` or `observation` hold text for display, which is never parsed.
 
 Invariant: a claim states only what the run's trace shows. Missing data is reported as `TraceIncomplete`.
 """
@@ -61,9 +58,9 @@ class Losses(msgspec.Struct, frozen=True):
         fault: The id of the responsible fault, or 0.
     """
 
-    messages: tuple[int, ...]
+    messages: tuple[int, ...]  # ids
     cause: str
-    fault: int
+    fault: int  # the id of the fault
 
 
 class Input(Tagged, frozen=True):
@@ -197,7 +194,7 @@ class MessageLost(Claim, frozen=True):
 
     message: MessageSummary
     cause: str
-    fault: int
+    fault: int  # the id of the fault
 
     @property
     def selected_message_id(self) -> int:
@@ -235,7 +232,7 @@ class TrafficPending(Claim, frozen=True):
 
     node: NodeId
     peer: NodeId
-    messages: tuple[int, ...]
+    messages: tuple[int, ...]  # ids
 
 
 # ---- claims about faults, invariants and the trace -------------------------------------------------------------------
@@ -244,7 +241,7 @@ class TrafficPending(Claim, frozen=True):
 class FaultStarted(Claim, frozen=True):
     """A fault began. `ended_step` is set if it ended before the event that the answer explains."""
 
-    fault: int
+    fault: int  # the id of the fault
     command: str
     ended_step: int | None
 
@@ -253,7 +250,7 @@ class FaultActive(Claim, frozen=True):
     """The fault that began at this step still affects `node` at step `until_step`."""
 
     node: NodeId
-    fault: int
+    fault: int  # the id of the fault
     command: str
     until_step: int = msgspec.field(name="until")
 
@@ -261,7 +258,7 @@ class FaultActive(Claim, frozen=True):
 class FaultStopped(Claim, frozen=True):
     """A fault ended."""
 
-    fault: int
+    fault: int  # the id of the fault
     reason: str
 
 

@@ -90,13 +90,13 @@ class Show(msgspec.Struct, frozen=True):
 
 
 class Drop(msgspec.Struct, frozen=True):
-    """Drop a message. Id 0 means the next message to be delivered."""
+    """Drop a message. A `message_id` of 0 means the next message to be delivered."""
 
     message: int
 
 
 class DelayMessage(msgspec.Struct, frozen=True):
-    """Delay a message. Id 0 means the next message to be delivered."""
+    """Delay a message. A `message_id` of 0 means the next message to be delivered."""
 
     message: int
     delay_us: Micros

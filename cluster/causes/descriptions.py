@@ -31,7 +31,7 @@ def format_seconds(at_us: Micros) -> str:
 
 def describe_message_fields(protocols: ProtocolSet, sent: SentMessage) -> str:
     """Describe the fields of a message: `granted, term 2`."""
-    return rendering.message_details(summarize_message(protocols, sent))
+    return rendering.format_message_details(summarize_message(protocols, sent))
 
 
 def describe_message(protocols: ProtocolSet, sent: SentMessage) -> str:
@@ -49,7 +49,7 @@ def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the input of a turn."""
     if turn.input_kind == RECORD:
         return f"{turn.node}'s trace begins"
-    return rendering.input_text(build_turn_claim_without_trace(protocols, turn).input, turn.node)
+    return rendering.format_input(build_turn_claim_without_trace(protocols, turn).input, turn.node)
 
 
 def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:

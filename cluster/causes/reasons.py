@@ -22,13 +22,13 @@ class Reason(msgspec.Struct, frozen=True):
 
     Attributes:
         step: The step of the run that the line is about.
-        message: The id of the network message that the line is about, or 0.
+        message_id: The id of the network message that the line is about, or 0.
         claim: The claim that `text` states. None if the line is not part of a chain, for example a search result.
     """
 
     step: int
     text: str
-    message: int = 0
+    message: int = msgspec.field(default=0, name="message")
     claim: Claim | None = None
 
 

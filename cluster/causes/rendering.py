@@ -45,25 +45,25 @@ def render(claim: Claim) -> str:
 
 
 @singledispatch
-def message_details(message: MessageSummary) -> str:
+def format_message_details(message: MessageSummary) -> str:
     """Return the fields of a message that matter to a reader, such as `granted, term 2`."""
     return ""
 
 
 @singledispatch
-def pending_state(message: MessageSummary) -> str:
+def format_pending_state(message: MessageSummary) -> str:
     """Return the state of a message that is neither received nor lost."""
     return "still in flight"
 
 
 @singledispatch
-def effect_phrases(effects: claims.Effects | None) -> list[str]:
+def list_effect_phrases(effects: claims.Effects | None) -> list[str]:
     """Return one verb phrase for each effect of a turn, such as `follows n2`."""
     return []
 
 
 @singledispatch
-def effect_reasons(effects: claims.Effects | None) -> str:
+def format_effect_reasons(effects: claims.Effects | None) -> str:
     """Return the text that follows the effects of a turn to give the node's reasons, or ""."""
     return ""
 
@@ -104,7 +104,7 @@ def _format_route(message: MessageSummary) -> str:
 def describe_reception(message: MessageSummary) -> str:
     """Describe the receipt of a message, such as `n1 receives Heartbeat m7 from n2 (term 1)`."""
     name = f"{message.kind} m{message.id}" if message.id else f"an untraced {message.kind}"
-    details = message_details(message)
+    details = format_message_details(message)
     return f"{message.receiver} receives {name} from {message.sender}{f' ({details})' if details else ''}"
 
 
@@ -112,7 +112,7 @@ def describe_reception(message: MessageSummary) -> str:
 
 
 @singledispatch
-def input_text(input: claims.Input, node: NodeId) -> str:
+def format_input(input: claims.Input, node: NodeId) -> str:
     """Return a sentence about the input that `node` handled."""
     match input:
         case claims.MessageInput():
@@ -143,22 +143,22 @@ def input_text(input: claims.Input, node: NodeId) -> str:
 
 def describe_effect_list(effects: claims.Effects | None) -> str:
     """Return the effects as one verb phrase, such as `follows n2 and commits up to 9`, or "" if there are none."""
-    return join_with_and(effect_phrases(effects))
+    return join_with_and(list_effect_phrases(effects))
 
 
 @render.register
-def _handled(claim: claims.Handled) -> str:
-    phrases = effect_phrases(claim.effects)
+def _render_handled(claim: claims.Handled) -> str:
+    phrases = list_effect_phrases(claim.effects)
     if isinstance(claim.input, claims.MessageInput) and claim.input.rejected:
         phrases.insert(0, "rejects it")
-    event = input_text(claim.input, claim.node)
+    event = format_input(claim.input, claim.node)
     if phrases and isinstance(claim.input, claims.TimerInput):
         return f"{event}; {claim.node} {join_with_and(phrases)}"
-    return join_with_and([event, *phrases]) + effect_reasons(claim.effects)
+    return join_with_and([event, *phrases]) + format_effect_reasons(claim.effects)
 
 
 @render.register
-def _write_submitted(claim: claims.WriteSubmitted) -> str:
+def _render_write_submitted(claim: claims.WriteSubmitted) -> str:
     if claim.synced_step is not None:
         outcome = f"it completes at step {claim.synced_step}"
     elif claim.crashed_step is not None:
@@ -172,23 +172,23 @@ def _write_submitted(claim: claims.WriteSubmitted) -> str:
 
 
 @render.register
-def _messages_sent(claim: claims.MessagesSent) -> str:
+def _render_messages_sent(claim: claims.MessagesSent) -> str:
     first = claim.messages[0]
     receivers = ", ".join([message.receiver for message in claim.messages])
     ids = ", ".join([f"m{message.id}" for message in claim.messages])
-    details = f"{ids}; {message_details(first)}" if message_details(first) else ids
+    details = f"{ids}; {format_message_details(first)}" if format_message_details(first) else ids
     when = " after a disk write" if claim.after_write else ""
     return f"{first.sender} sends {first.kind} to {receivers} ({details}){when}"
 
 
 @render.register
-def _message_lost(claim: claims.MessageLost) -> str:
+def _render_message_lost(claim: claims.MessageLost) -> str:
     return f"{_format_route(claim.message)} is lost: {format_loss_cause(claim.cause, claim.fault)}"
 
 
 @render.register
-def _message_pending(claim: claims.MessagePending) -> str:
-    return f"{_format_route(claim.message)} is {pending_state(claim.message)} at step {claim.until_step}"
+def _render_message_pending(claim: claims.MessagePending) -> str:
+    return f"{_format_route(claim.message)} is {format_pending_state(claim.message)} at step {claim.until_step}"
 
 
 def describe_losses(losses: claims.Losses, route: str) -> str:
@@ -199,14 +199,14 @@ def describe_losses(losses: claims.Losses, route: str) -> str:
 
 
 @render.register
-def _traffic_lost(claim: claims.TrafficLost) -> str:
+def _render_traffic_lost(claim: claims.TrafficLost) -> str:
     return describe_losses(
         claim.losses, f"from or to {claim.node}" if claim.peer is None else f"from {claim.node} to {claim.peer}"
     )
 
 
 @render.register
-def _traffic_pending(claim: claims.TrafficPending) -> str:
+def _render_traffic_pending(claim: claims.TrafficPending) -> str:
     return f"{format_count(len(claim.messages), 'message')} from {claim.node} to {claim.peer} still in flight"
 
 
@@ -214,18 +214,18 @@ def _traffic_pending(claim: claims.TrafficPending) -> str:
 
 
 @render.register
-def _fault_started(claim: claims.FaultStarted) -> str:
+def _render_fault_started(claim: claims.FaultStarted) -> str:
     ended = "" if claim.ended_step is None else f", until step {claim.ended_step}"
     return f"fault #{claim.fault} began: {display_command(claim.command)}{ended}"
 
 
 @render.register
-def _bug_injected(claim: claims.BugInjected) -> str:
+def _render_bug_injected(claim: claims.BugInjected) -> str:
     return f"injected bug {claim.name}: {INJECTED_BUGS[claim.name].description}"
 
 
 @render.register
-def _trace_incomplete(claim: claims.TraceIncomplete) -> str:
+def _render_trace_incomplete(claim: claims.TraceIncomplete) -> str:
     period = GAP_PERIOD_TEXTS[claim.cause]
     if claim.cause is GapCause.BEFORE_TRACE:
         steps = (
@@ -241,40 +241,40 @@ def _trace_incomplete(claim: claims.TraceIncomplete) -> str:
 
 
 @render.register
-def _fault_active(claim: claims.FaultActive) -> str:
+def _render_fault_active(claim: claims.FaultActive) -> str:
     return f"fault #{claim.fault} still affects {claim.node}: {display_command(claim.command)}"
 
 
 @render.register
-def _fault_stopped(claim: claims.FaultStopped) -> str:
+def _render_fault_stopped(claim: claims.FaultStopped) -> str:
     return f"fault #{claim.fault} ended: {claim.reason}"
 
 
 @render.register
-def _process_state_changed(claim: claims.ProcessStateChanged) -> str:
+def _render_process_state_changed(claim: claims.ProcessStateChanged) -> str:
     return f"{claim.node} is {claim.state}: {claim.reason}"
 
 
 @render.register
-def _invariant_violated(claim: claims.InvariantViolated) -> str:
+def _render_invariant_violated(claim: claims.InvariantViolated) -> str:
     return format_violation(claim.invariant, claim.evidence)
 
 
 @render.register
-def _witnessed(claim: claims.Witnessed) -> str:
+def _render_witnessed(claim: claims.Witnessed) -> str:
     return f"{claim.node}  {claim.observation}" if claim.node else claim.observation
 
 
 @render.register
-def _client_requested(claim: claims.ClientRequested) -> str:
+def _render_client_requested(claim: claims.ClientRequested) -> str:
     return f"{claim.node} receives a client request ({format_operation(claim.operation)})"
 
 
 @render.register
-def _chain_cut_off(claim: claims.ChainCutOff) -> str:
+def _render_chain_cut_off(claim: claims.ChainCutOff) -> str:
     return f"… the chain continues: type 'why {claim.step}'"
 
 
 @render.register
-def _omitted(claim: claims.Omitted) -> str:
+def _render_omitted(claim: claims.Omitted) -> str:
     return f"… {format_count(len(claim.claims), 'more cause')}"

@@ -11,11 +11,11 @@ from __future__ import annotations
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
 from cluster.causes.rendering import (
     describe_effect_list,
-    effect_phrases,
     format_count,
-    input_text,
-    message_details,
-    pending_state,
+    format_input,
+    format_message_details,
+    format_pending_state,
+    list_effect_phrases,
     render,
 )
 from cluster.commands import display_command
@@ -35,32 +35,32 @@ def describe_leadership(turn: Turn) -> str:
     return describe_effect_list(find_leadership_change(turn))
 
 
-@message_details.register
+@format_message_details.register
 def _render_message_details(message: RawSummary) -> str:
     """Return the start of the message's body, marked "manual" if an operator sent or changed the message."""
     return f"{message.body}, manual" if message.is_manual else message.body
 
 
-@pending_state.register
+@format_pending_state.register
 def _render_pending_state(message: RawSummary) -> str:
     """Describe a message that has been neither received nor lost."""
     return "not delivered yet"  # it may be held or in flight
 
 
-@effect_phrases.register
+@list_effect_phrases.register
 def _render_leadership(effects: Leadership) -> list[str]:
     if not effects.is_leader:
         return ["no longer acts as leader"]
     return [f"acts as leader of term {effects.term}" if effects.term else "acts as leader"]
 
 
-@input_text.register
+@format_input.register
 def _render_role_evidence(input: RoleEvidence, node: NodeId) -> str:
     """Describe the observation from which a node's role was inferred."""
     return f"{node} {input.evidence}"
 
 
-@input_text.register
+@format_input.register
 def _render_send_cause(input: Origin, node: NodeId) -> str:
     """Describe why a message was sent."""
     message = f"m{input.message_id}"

@@ -14,7 +14,7 @@ from cluster.core.types import Micros, NodeId
 
 
 class PeerSilent(Claim, frozen=True):
-    """For example: "n1 receives nothing from n2 for the next 300 ms; 2 messages between them still in flight"
+    """For example: "n1 receives nothing from n2 for the next 300 ms; 2 messages between them still in flight".
 
     The silence lasts from `step`, at which `node` received `message_id`, to `until_step`. `losses` and `in_flight_ids`
     are the Raft messages of that period, in both directions, that were lost or had not arrived yet.

@@ -13,12 +13,12 @@ from cluster.causes.rendering import (
     GAP_PERIOD_TEXTS,
     describe_losses,
     describe_reception,
-    effect_phrases,
-    effect_reasons,
     format_count,
+    format_effect_reasons,
+    format_input,
     format_loss_cause,
-    input_text,
-    message_details,
+    format_message_details,
+    list_effect_phrases,
     render,
 )
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
@@ -54,7 +54,7 @@ def format_entry_range(first: int, last: int) -> str:
     return f"entry {first}" if first == last else f"entries {first} to {last}"
 
 
-@message_details.register
+@format_message_details.register
 def _render_message_details(message: claims.RaftMessageSummary) -> str:
     term = f"term {message.term}"
     if message.candidate_log is not None:
@@ -107,7 +107,7 @@ def _describe_vote_reason(cause: VoteReason | None) -> str:
     return "" if cause is None else f": “{describe_vote(cause)}”"
 
 
-@effect_phrases.register
+@list_effect_phrases.register
 def _render_raft_effects(effects: claims.RaftEffects) -> list[str]:
     phrases = [_describe_role_change(effects.role)]
     if effects.follows is not None:
@@ -120,12 +120,12 @@ def _render_raft_effects(effects: claims.RaftEffects) -> list[str]:
     return [phrase for phrase in phrases if phrase]
 
 
-@effect_reasons.register
+@format_effect_reasons.register
 def _render_rejection_reasons(effects: claims.RaftEffects) -> str:
     return "".join([_describe_vote_reason(vote.cause) for vote in effects.votes if not vote.granted])
 
 
-@input_text.register
+@format_input.register
 def _render_timer(input: claims.RaftTimerInput, node: NodeId) -> str:
     return f"{node}'s election timer expires" if input.election else f"{node}'s timer fires"
 
