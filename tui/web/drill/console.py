@@ -199,7 +199,7 @@ class BrowserConsole:
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 
-    # `copy`, `request_quit`, `submit` and `confirm` do not apply in a browser, and only show a message.
+    # Copying, suspending, quitting, `submit` and `confirm` do not apply in a browser, and only show a message.
 
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         if self._toast_timer is not None:
@@ -241,6 +241,9 @@ class BrowserConsole:
 
     def copy(self, what: str) -> None:
         self._reject("copy")
+
+    def suspend_to_shell(self) -> None:
+        self._reject("shell")
 
     def request_quit(self) -> None:
         self.show_toast("close this tab to leave; open your link again to rejoin")
