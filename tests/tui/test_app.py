@@ -115,7 +115,7 @@ async def test_visible_panes_depend_on_terminal_size(size: tuple[int, int], pane
 
 
 async def test_resize_preserves_ui_state() -> None:
-    async with dashboard(ui_state(cursor="n2"), size=(40, 10)) as (app, _, pilot):
+    async with dashboard(ui_state(selected_node="n2"), size=(40, 10)) as (app, _, pilot):
         for size, panes in (
             ((120, 36), LIVE_PANES),
             ((80, 24), {"nodes", "events"}),
@@ -153,7 +153,7 @@ async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:
 @pytest.mark.parametrize(
     ("digit", "panes"),
     [
-        ("2", {"lanes", "ribbon", "progress", "why"}),
+        ("2", {"raft_logs", "leaders", "progress", "why"}),
         ("3", {"wave", "beliefs", "lag", "bands"}),
         ("6", {"faultlist", "journal"}),
     ],
@@ -282,7 +282,7 @@ async def test_click_selects_pane_and_node() -> None:
     async with dashboard(selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
         await pilot.click("#phi", offset=(4, 2))
         await painted(pilot)
-        assert (app.store.ui.pane, app.store.ui.of(LabState).cursor) == (2, "n4")
+        assert (app.store.ui.pane, app.store.ui.of(LabState).selected_node) == (2, "n4")
 
 
 async def test_click_on_a_footer_key_runs_its_action() -> None:

@@ -48,7 +48,7 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
     ),
 )
 async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
-    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, _, pilot):
+    async with dashboard(ui_state(marked_nodes=("n1", "n2", "n3"))) as (app, _, pilot):
         app.theme = theme
         app.show_toast("a word")
         app.show_toast("a bad word", bad=True)

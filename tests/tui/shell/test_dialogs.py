@@ -41,7 +41,7 @@ from tui.widgets.rows import RowPane
     ids=["enter keeps it", "escape", "n", "tab, enter", "right, enter", "y", "another key, then y"],
 )
 async def test_quorum_loss_needs_confirmation(keys: list[str], asked: list[str]) -> None:
-    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
+    async with dashboard(ui_state(marked_nodes=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         await pilot.pause()
         assert isinstance(app.screen, ConfirmScreen)
@@ -71,7 +71,7 @@ async def test_wipe_requires_typing_the_node_name() -> None:
 
 
 async def test_screen_keeps_updating_below_a_dialog() -> None:
-    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
+    async with dashboard(ui_state(marked_nodes=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
         await painted(pilot)
@@ -92,7 +92,7 @@ async def test_help_and_inspector_open_scroll_and_close() -> None:
         assert "line 0 " not in text_of(app, "overlay")
         await pilot.press("right")
         await painted(pilot)
-        assert app.store.ui.of(LabState).cursor == "n2"
+        assert app.store.ui.of(LabState).selected_node == "n2"
         await pilot.press("escape", "question_mark")
         await painted(pilot)
         assert isinstance(app.screen, HelpScreen)

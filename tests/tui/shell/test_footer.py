@@ -10,7 +10,7 @@ from cluster.telemetry.fold import fold_all
 from scenarios.catalog import find_entry
 from tests.tui.builders import MODES, ui_state
 from tests.tui.sample_raft_gossip import healthy
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.reducer import reconcile_selection
@@ -54,9 +54,11 @@ def test_observer_sees_no_command_keys() -> None:
     assert "Zoom" in written
 
 
-@pytest.mark.parametrize(("debugged", "keys"), [("", "dvu"), ("living", "␣du"), ("recorded", "")])
-def test_debugger_shows_only_keys_that_apply_to_the_run(debugged: str, keys: str) -> None:
-    written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="time", has_lab=False), 80)[0])
+@pytest.mark.parametrize(
+    ("debugged", "keys"), [(RunSource.SIMULATION, "dvu"), (RunSource.LIVE, "␣du"), (RunSource.RECORDING, "")]
+)
+def test_debugger_shows_only_keys_that_apply_to_the_run(debugged: RunSource, keys: str) -> None:
+    written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="timeline", has_lab=False), 80)[0])
     shown = {"␣": "space Resume", "d": "d Drop", "v": "v Compare", "u": "u Undo"}
     assert "".join(key for key, label in shown.items() if f" {label} " in written) == keys
 
@@ -106,7 +108,7 @@ def test_a_click_on_a_key_finds_its_action() -> None:
     ui = UiState()
     (row,) = key_rows(MODES, ui, 200)
     written = text(row)
-    for name in ("cut", "crash", "undo", "help"):
+    for name in ("create-partition", "crash", "undo", "help"):
         action = MODES.by_name[name]
         assert action_at(MODES, ui, 200, written.index(f"{action.key_label} {action.label}")) == name
     assert action_at(MODES, ui, 200, 0) == ""
@@ -121,17 +123,21 @@ def test_every_key_of_the_row_has_a_label() -> None:
 
 def test_the_status_names_target_last_and_undo() -> None:
     view = healthy()
-    ui = ui_state(cursor="n2", status=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
+    ui = ui_state(
+        selected_node="n2",
+        status=StatusText("crash n1"),
+        undo_description=StatusText("crash n1 (the processes start again)"),
+    )
     written = text(status_rows(view, ui, 120)[0])
     assert "target n2" in written
     assert "last crash n1" in written
     assert "undo crash n1" in written
-    assert "n4 n5 (2 marked)" in text(status_rows(view, ui_state(marked=("n5", "n4")), 120)[0])
+    assert "n4 n5 (2 marked)" in text(status_rows(view, ui_state(marked_nodes=("n5", "n4")), 120)[0])
 
 
 @pytest.mark.parametrize("width", [20, 60, 80])
 def test_the_status_never_wraps(width: int) -> None:
-    ui = ui_state(status=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
+    ui = ui_state(status=StatusText("x" * 100), undo_description=StatusText("y" * 100), filter="z" * 100)
     assert len(text(status_rows(healthy(), ui, width)[0])) <= width
 
 
@@ -259,7 +265,7 @@ def test_warning_displaces_usage_in_a_small_preview() -> None:
 def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
     ui = ui_state(
         status=StatusText("cut n1,n2 | rest"),
-        undo=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
+        undo_description=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
     )
     told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]
-    assert told == ["cut n1,n2 | n3,n4,n5", ui.of(LabState).undo.text]
+    assert told == ["cut n1,n2 | n3,n4,n5", ui.of(LabState).undo_description.text]

@@ -8,7 +8,7 @@ import pytest
 
 from tests.tui.builders import MODES, ui_state
 from tests.tui.modes.lab.test_controller import Bench
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.shell.help_entries import help_entries
 from tui.shell.help_layout import KEY_WIDTH, LABEL_WIDTH
 from tui.state import UiState
@@ -22,7 +22,7 @@ def actions(ui: UiState, query: str = "") -> list[str]:
 
 def test_lab_lists_every_key_once_starting_with_partition() -> None:
     assert sorted(actions(UiState())) == sorted(action.name for action in MODES.offered_actions(UiState()))
-    assert actions(UiState())[0] == "cut"
+    assert actions(UiState())[0] == "create-partition"
 
 
 @pytest.mark.parametrize("query", ["", "node", "the"])
@@ -36,13 +36,17 @@ def test_entries_of_a_topic_are_adjacent(query: str) -> None:
     [
         (REPLAY, "recording", "crash"),
         (UiState(screen="incidents"), "incidents", "crash"),
-        (UiState(screen="run"), "incidents", "cut"),
-        (UiState(screen="demo"), "stage", "cut"),
-        (UiState(screen="console"), "drill", "cut"),
+        (UiState(screen="run"), "incidents", "create-partition"),
+        (UiState(screen="demo"), "stage", "create-partition"),
+        (UiState(screen="console"), "drill", "create-partition"),
         (UiState(observer=True), "screens", "crash"),
-        (ui_state(DebuggerState(source="living"), screen="time"), "debugger", "compare-futures"),
-        (ui_state(DebuggerState(source="recorded"), screen="time"), "debugger", "go-on"),
-        (ui_state(DebuggerState(source="lab"), screen="time"), "debugger", "drop-message"),
+        (ui_state(DebuggerState(source=RunSource.LIVE), screen="timeline"), "debugger", "compare-branches"),
+        (ui_state(DebuggerState(source=RunSource.RECORDING), screen="timeline"), "debugger", "freeze-or-resume"),
+        (
+            ui_state(DebuggerState(source=RunSource.LIVE, is_timeline_tab=True), screen="timeline"),
+            "debugger",
+            "drop-message",
+        ),
     ],
 )
 def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, absent: str) -> None:
@@ -53,7 +57,7 @@ def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, ab
 @pytest.mark.parametrize(
     ("query", "action"),
     [
-        ("partition", "cut"),
+        ("partition", "create-partition"),
         ("LATENCY", "degrade"),
         ("gc", "pause"),
         ("kill", "crash"),
@@ -68,7 +72,7 @@ def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, ab
         ("replace", ":replace"),
         ("learner", ":add"),
         ("disk", "disk"),
-        ("timeline", "time"),
+        ("timeline", "timeline"),
         ("H", "heal-all"),
         ("h", "heal"),
     ],

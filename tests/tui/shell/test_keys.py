@@ -44,7 +44,7 @@ def test_replay_keys_take_precedence_over_lab_keys() -> None:
         (REPLAY, "up"),
         (UiState(screen="incidents"), "up"),
         (UiState(screen="run"), "up"),
-        (UiState(screen="time"), "up"),
+        (UiState(screen="timeline"), "up"),
     ],
 )
 def test_k_moves_up_where_the_disk_key_is_unavailable(ui: UiState, name: str) -> None:
@@ -55,13 +55,13 @@ def test_k_moves_up_where_the_disk_key_is_unavailable(ui: UiState, name: str) ->
 
 def test_danger_comes_from_the_verb_under_any_spelling() -> None:
     assert MODES.by_name["crash"].danger == BY_NAME["crash"].danger == "residue"
-    assert MODES.by_name["cut"].danger == BY_NAME["cut"].danger != "none"
+    assert MODES.by_name["create-partition"].danger == BY_NAME["cut"].danger != "none"
 
 
 def test_disarmed_keyboard_allows_safe_actions() -> None:
     allowed = {a.name for a in MODES.actions if a.role == "operator" and a.is_allowed(DISARMED)}
     assert {"heal", "heal-all", "undo", "restart"} <= allowed
-    assert not allowed & {"cut", "isolate", "pause", "crash", "degrade", "clock", "disk", "reset"}
+    assert not allowed & {"create-partition", "isolate", "pause", "crash", "degrade", "clock", "disk", "reset"}
 
 
 def test_disarmed_keys_are_still_listed() -> None:

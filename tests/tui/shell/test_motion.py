@@ -62,9 +62,9 @@ def test_new_events_bypass_the_matrix_throttle() -> None:
 def test_freeze_is_shown_immediately() -> None:
     reduced = ReducedMotionThrottle(lambda: 0.0, MODES)
     moving = views.healthy()
-    assert reduced.view_to_paint("ribbon", moving) is moving
+    assert reduced.view_to_paint("leaders", moving) is moving
     still = replace(moving, frozen=True)
-    assert reduced.view_to_paint("ribbon", still) is still
+    assert reduced.view_to_paint("leaders", still) is still
 
 
 async def test_throttled_update_is_eventually_shown(tmp_path: Path) -> None:

@@ -80,10 +80,10 @@ def test_pending_commands_are_bounded() -> None:
 def test_undo_names_the_newest_fault_of_this_client() -> None:
     known = store()
     known.feed((fault(1, "me"), fault(2, "me", "pause n1 for 3s", "pause"), fault(3, "you", "crash n1", "crash")))
-    assert known.ui.of(LabState).undo.text.startswith("pause n1 for 3s (")
-    assert known.ui.of(LabState).undo.short == "pause n1 for 3s"
+    assert known.ui.of(LabState).undo_description.text.startswith("pause n1 for 3s (")
+    assert known.ui.of(LabState).undo_description.short == "pause n1 for 3s"
     known.feed((e.FaultEnded(ZERO, 2, "expired", ""), e.FaultEnded(ZERO, 1, "healed", "")))
-    assert known.ui.of(LabState).undo.text == ""
+    assert known.ui.of(LabState).undo_description.text == ""
 
 
 def test_undo_reports_what_it_cannot_restore() -> None:
@@ -93,10 +93,10 @@ def test_undo_reports_what_it_cannot_restore() -> None:
 
 
 def test_cursor_and_marks_are_on_nodes_that_exist() -> None:
-    known = running_context(healthy(9), ui_state(cursor="n9", marked=("n2", "n9")), seat="me").store
+    known = running_context(healthy(9), ui_state(selected_node="n9", marked_nodes=("n2", "n9")), seat="me").store
     known.feed((lab(5, 5),))
-    assert known.ui.of(LabState).cursor == "n1"
-    assert known.ui.of(LabState).marked == ("n2",)
+    assert known.ui.of(LabState).selected_node == "n1"
+    assert known.ui.of(LabState).marked_nodes == ("n2",)
 
 
 def test_roster_determines_process_state() -> None:
@@ -120,7 +120,7 @@ def test_partition_by_another_client_is_shown_but_not_undoable() -> None:
     known = store()
     known.feed(tuple(cut(ZERO, 1, ("n1", "n2"), ("n3", "n4", "n5"))))
     assert 1 in known.view.faults
-    assert known.ui.of(LabState).undo.text == ""
+    assert known.ui.of(LabState).undo_description.text == ""
 
 
 def test_recording_indicator_clears_when_recording_stops() -> None:
