@@ -15,8 +15,7 @@ import struct
 import zlib
 from collections.abc import Iterator
 from enum import IntEnum
-from importlib import import_module
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -213,9 +212,3 @@ def iter_records_after(data: bytes, offset: int, salt: int) -> Iterator[Record]:
             at = data.find(MARKER, record.end)
         else:
             at = data.find(MARKER, at + 1)
-
-
-def __getattr__(name: str) -> Any:  # MOVED
-    if name != "Replay":
-        raise AttributeError(name)
-    return import_module("cluster.storage.wal_replay").Replay
