@@ -70,7 +70,7 @@ def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str,
 @pytest.mark.parametrize(
     ("scenes", "ui"),
     [
-        *((f"{screen}-*", UiState(screen=screen)) for screen in ALL_SCREENS),
+        *(("time-*" if screen == "timeline" else f"{screen}-*", UiState(screen=screen)) for screen in ALL_SCREENS),
         ("replay-*", UiState(mode="REPLAY")),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
