@@ -27,7 +27,7 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One backend and its servers.
 
     Attributes:
-        description: What the incident uses the backend for (TOML key "use").
+        description: What the incident uses the backend for.
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
             `cluster/backends/ringstore/policy.py`. A value of the form `$NAME` is replaced by the setting NAME. If that
@@ -41,8 +41,8 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             node does when it finds no seed node. Without them, such an exit ends the run.
         registry: For `ringstore`, the name of an `etcd` backend, declared earlier in the spec, in which the nodes look
             up their seed node.
-        builtin_only: "SETTING=VALUE" entries that only the built-in cluster supports (TOML key "own_only"). With an
-            external etcd, a run that uses one is rejected.
+        builtin_only: "SETTING=VALUE" entries that only the built-in cluster supports. With an external etcd,
+            a run that uses one is rejected.
     """
 
     description: str = msgspec.field(default="", name="use")

@@ -21,8 +21,8 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         fault_index: The fault's index in the run (`FaultStep.index`).
-        field, values: The request field to test and the values to select, such as "order" and ("o7",). A missing field
-            has the value "", so the field "" with the value "" selects every request.
+        field, values: The request field to test and the values to select, such as "order" and ("o7",). To select
+            every request, use "" and ("",).
         hits: How many responses are affected for each value.
         method: The RPC method to select, or "" for any.
         hold_ms: How long to delay each response, or None to drop it.

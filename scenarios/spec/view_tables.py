@@ -160,7 +160,7 @@ def rule_display_name(view: View, rule: str) -> str:
 class Window(_ViewTable, frozen=True):
     """The `[window]` table: the period in which `process` is vulnerable to a fault, such as while it holds a lock.
 
-    The dashboard shows this period, so that the user can aim a manual fault at it.
+    The dashboard shows whether each fault was injected within this period.
 
     Attributes:
         opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
