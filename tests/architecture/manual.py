@@ -195,7 +195,7 @@ def _election() -> Iterator[str]:
     """Render the first election of a fault-free run as the debugger's timeline."""
     run = DebugRun(Debugger(Setup(seed=4, calm=True, faults=(), steps=1_000), lambda name, data: None), "")
     asyncio.run(run.advance())
-    ui = UiState(screen="time").updated(DebuggerState(row=6))
+    ui = UiState(screen="timeline").updated(DebuggerState(row=6))
     yield from (
         "```",
         *("".join(text for text, _ in row).rstrip() for row in diagram.rows(run.view, ui, 112, 9)),
