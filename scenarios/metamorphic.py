@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from scenarios.spec.incident import Variant
+from scenarios.spec.model import Variant
 from scenarios.spec.parts import SpecTable
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.spec.incident import Mechanism, OriginalReport
+from scenarios.spec.model import Mechanism, OriginalReport
 
 FILE = Path(__file__).with_name("seed.toml")
 

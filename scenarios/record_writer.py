@@ -21,7 +21,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.runtime.platform import sync_data
+from cluster.runtime.platform.files import sync_data
 from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line

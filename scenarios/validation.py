@@ -18,8 +18,8 @@ from scenarios.packs.code import PackCodeError, PackOracle, PackWorkload, check_
 from scenarios.packs.discovery import SPEC_FILE
 from scenarios.packs.importer import module_file
 from scenarios.packs.locations import display_path
-from scenarios.spec.incident import IncidentSpec
 from scenarios.spec.messages import format_choices
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import Problem, SpecCheck, check_spec
 from scenarios.spec.positions import line_by_key
 

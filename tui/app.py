@@ -51,7 +51,8 @@ from tui.terminal.clipboard import Clipboard
 from tui.terminal.complete_frames import CompleteFrames
 from tui.terminal.suspend import Suspender
 from tui.terminal.title import TerminalTitle
-from tui.widgets.rows import RowPane, make_printable
+from tui.widgets.borders import make_printable
+from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
 TOAST_S = 4.0

@@ -16,7 +16,8 @@ from click.shell_completion import CompletionItem
 
 from cluster.commands.normalization import match_name
 from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, read_ops_rate, read_range
-from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange, match_field, parse_assignment
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS, match_field
+from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.text.input_limits import NUMBER_DIGITS_MAX

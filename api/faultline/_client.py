@@ -21,8 +21,8 @@ from cluster.processes import launch, rundir
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
 from cluster.telemetry import traffic
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from faultline._errors import EnvironmentFailed, LabStopped, UsageError, is_deliberate
 from faultline._events import EventLog

@@ -12,7 +12,7 @@ from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.commands.words import did_you_mean
 from cluster.core.types import NODES_MAX
 from cluster.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
-from cluster.telemetry.control import LabSpec, OwnSpec
+from cluster.telemetry.specs import LabSpec, OwnSpec
 from faultline._errors import UsageError
 
 StrPath = str | os.PathLike[str]

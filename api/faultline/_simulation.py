@@ -8,11 +8,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cluster.sim.script_run import encode_script, parse_simulated_script
+from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
 from cluster.sweep.options import build_template
+from cluster.sweep.report import build_report
 from cluster.sweep.repro_files import write_repros
-from cluster.sweep.seeds import Failure, build_report, sweep
+from cluster.sweep.seeds import sweep
+from cluster.sweep.totals import Failure
 from cluster.telemetry.check_names import display_check
 from faultline._errors import EnvironmentFailed, UsageError
 from faultline._options import StrPath, as_names, parse_tuning

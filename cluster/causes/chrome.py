@@ -25,7 +25,8 @@ from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
-from cluster.telemetry.turns import START, SentMessage, Turn
+from cluster.telemetry.input_kinds import START
+from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
 ChromeEvent = dict[str, Any]

@@ -26,8 +26,9 @@ from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, 
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
+from cluster.telemetry.input_kinds import DISK, RECORD, START
 from cluster.telemetry.observed import Delivered
-from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 # ---- messages --------------------------------------------------------------------------------------------------------
 

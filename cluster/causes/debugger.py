@@ -18,8 +18,7 @@ from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
 from cluster.causes.claims import Claim, Witnessed
-from cluster.causes.debuggable_run import DebuggableRun as DebuggableRun  # MOVED
-from cluster.causes.debuggable_run import ViolationEvidence as ViolationEvidence  # MOVED
+from cluster.causes.debuggable_run import DebuggableRun, ViolationEvidence
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
 from cluster.causes.export_notes import export_hints
@@ -38,7 +37,7 @@ from cluster.causes.why_pattern import explain_match, explain_newest_match
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
+from cluster.telemetry.input_kinds import DISK, ORDER, REQUEST, TIMER
 
 LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 _SEARCH_BATCH_STEPS: Final = 1_000  # a search simulates this many more steps each time it finds nothing

@@ -19,7 +19,8 @@ from cluster.causes.claim_builders import (
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn
+from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 _EVENTS_DESCRIBED_MAX: Final = 2  # the most protocol events that the description of one turn includes
 

@@ -16,35 +16,25 @@ from collections.abc import Hashable, Iterable
 from itertools import takewhile
 from typing import NamedTuple
 
-from cluster.causes.diagram_rows import FAN as FAN  # MOVED
-from cluster.causes.diagram_rows import FAULT as FAULT  # MOVED
-from cluster.causes.diagram_rows import FOLD as FOLD  # MOVED
-from cluster.causes.diagram_rows import GATHER as GATHER  # MOVED
-from cluster.causes.diagram_rows import HELD as HELD  # MOVED
-from cluster.causes.diagram_rows import LOSS as LOSS  # MOVED
-from cluster.causes.diagram_rows import MESSAGE
-from cluster.causes.diagram_rows import NOTE as NOTE  # MOVED
-from cluster.causes.diagram_rows import ROW_SPAN_MAX_US as ROW_SPAN_MAX_US  # MOVED
-from cluster.causes.diagram_rows import DiagramRow as DiagramRow  # MOVED
-from cluster.causes.diagram_rows import count_messages as count_messages  # MOVED
-from cluster.causes.diagram_rows import is_first_start as is_first_start  # MOVED
-from cluster.causes.diagram_rows import is_violation_row as is_violation_row  # MOVED
+from cluster.causes.diagram_rows import (
+    FAN,
+    FAULT,
+    GATHER,
+    LOSS,
+    MESSAGE,
+    NOTE,
+    ROW_SPAN_MAX_US,
+    DiagramRow,
+    is_first_start,
+)
 from cluster.causes.folding import FoldBuilder
-from cluster.causes.folding import rows_between as rows_between  # MOVED
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
+from cluster.telemetry.input_kinds import RECORD, START, WAKE
 from cluster.telemetry.observed import Delivered
-from cluster.telemetry.turns import (
-    RECORD,
-    START,
-    WAKE,
-    ExternalEvent,
-    LostMessage,
-    SentMessage,
-    Turn,
-)
+from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 
 class _BroadcastKey(NamedTuple):

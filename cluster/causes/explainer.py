@@ -20,7 +20,6 @@ import msgspec
 from cluster.causes.claims import Claim, Handled, MessageSummary
 from cluster.causes.message_kinds import MessageKind
 from cluster.causes.pattern_events import EventType
-from cluster.causes.protocol_set import ProtocolSet as ProtocolSet  # MOVED
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import SentMessage, TraceReport, Turn, Value
 from cluster.telemetry.violations import ViolationDetail

@@ -26,8 +26,9 @@ from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
+from cluster.telemetry.input_kinds import DISK, REQUEST, TIMER
 from cluster.telemetry.observed import ObservedMessage
-from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"  # the `Pattern.event` of a pattern that matches messages

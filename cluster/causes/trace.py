@@ -24,9 +24,8 @@ from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.turns import (
-    RECORD,
-    START,
     ExternalEvent,
     FieldChange,
     GapCause,

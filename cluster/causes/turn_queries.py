@@ -7,7 +7,8 @@ from itertools import chain
 from typing import TypeVar
 
 from cluster.causes.trace import RunTrace
-from cluster.telemetry.turns import RECORD, START, Turn
+from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.turns import Turn
 
 ReportT = TypeVar("ReportT")
 

@@ -26,7 +26,8 @@ from cluster.causes.descriptions import describe_effects
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace
-from cluster.telemetry.turns import DISK, RECORD, SentMessage, Turn
+from cluster.telemetry.input_kinds import DISK, RECORD
+from cluster.telemetry.turns import SentMessage, Turn
 
 
 def explain_turn(trace: RunTrace, turn: Turn) -> list[Claim]:

@@ -20,7 +20,7 @@ from cluster.check.bounds import Bounds
 from cluster.check.configuration import Value
 from cluster.check.incremental_checker import IncrementalChecker
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 
 # The most violations, and the most keys with an unknown result, that a `LiveChecker` remembers.
 VIOLATIONS_MAX = 16

@@ -14,10 +14,13 @@ from msgspec.structs import replace
 
 from cluster.commands.quantities import write_duration
 from cluster.commands.settings import DETECTOR_NAMES
-from cluster.commands.tunable_parameters import _PARAMETERS, ParameterValue, quote_input, require_parameter
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS as TUNABLE_FIELDS  # MOVED
-from cluster.commands.tunable_parameters import TunableField as TunableField  # MOVED
-from cluster.commands.tunable_parameters import match_field as match_field  # MOVED
+from cluster.commands.tunable_parameters import (
+    _PARAMETERS,
+    TUNABLE_FIELDS,
+    ParameterValue,
+    quote_input,
+    require_parameter,
+)
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import NODES_MAX, SECOND, Micros

@@ -177,7 +177,12 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "scenarios.spec.expressions": {
         "Term.verb": "function",
     },
-    "scenarios.spec.incident": {
+    "scenarios.spec.matrix": {
+        "MatrixSpec.figures": "metrics",
+        "MatrixSpec.says": "caption",
+        "MatrixSpec.star": "footnote",
+    },
+    "scenarios.spec.model": {
         "Conflict.toggles": "settings",
         "IncidentSpec.backend": "backends",
         "IncidentSpec.conflict": "conflicts",
@@ -200,18 +205,13 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "VerdictRule.at_least": "min_violations",
         "VerdictRule.bad": "violation_rule",
     },
-    "scenarios.spec.matrix": {
-        "MatrixSpec.figures": "metrics",
-        "MatrixSpec.says": "caption",
-        "MatrixSpec.star": "footnote",
-    },
     "scenarios.spec.processes": {
         "ProcessSpec.calm": "baseline_args",
     },
     "scenarios.spec.sources": {
         "Source.is_of": "matches_file",
     },
-    "scenarios.spec.view_tables": {
+    "scenarios.spec.view": {
         "ColumnStage.says": "text",
     },
     "scenarios.suppression.outbox_double_publish.outbox": {

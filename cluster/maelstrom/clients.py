@@ -32,7 +32,7 @@ from cluster.maelstrom.message import (
 )
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
-from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
 # How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
 # writes to slow nodes would have an unknown outcome. An unlimited wait would stall the checker, which reads the history

@@ -19,8 +19,10 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.servers.model import Server
-from cluster.telemetry.control import HistoryLine, OwnSpec, SetPlan, SetRate
+from cluster.telemetry.control import SetPlan, SetRate
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import OwnSpec
 
 
 class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -24,7 +24,7 @@ from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import OWN_LAB
 from cluster.commands.grammar import parse
-from cluster.commands.verbs import own
+from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, Rng, sorted_by_number
 from cluster.maelstrom.clients import SETUP_CLIENT, Clients
@@ -279,20 +279,20 @@ class Engine:
 
     def _execute(self, request_id: int, command: BaseCommand) -> None:
         match command:
-            case own.Finish():
+            case user_nodes.Finish():
                 self._generator.set_rate(0)
                 self._interceptor.clear()
                 self.network.end_delays()
                 self._finish_request = request_id
             case model.Put() | model.Get():
                 self._run_operation(request_id, command)
-            case own.Step():
+            case user_nodes.Step():
                 message, text = self._interceptor.step(self.paused)
                 self.outbox.send(Response(request_id, True, text, message.dest))
-            case own.Send():
+            case user_nodes.Send():
                 self.outbox.send(Response(request_id, True, self._send_manually(command)))
             case _:
-                assert isinstance(command, own.Interception), "the supervisor runs all other commands"
+                assert isinstance(command, user_nodes.Interception), "the supervisor runs all other commands"
                 self.outbox.send(Response(request_id, True, self._interceptor.execute(command)))
 
     def _end_final_reads(self) -> None:
@@ -308,7 +308,7 @@ class Engine:
             self.outbox.send(Response(self.unconfirmed_finish_request))
             self.unconfirmed_finish_request = None
 
-    def _send_manually(self, command: own.Send) -> str:
+    def _send_manually(self, command: user_nodes.Send) -> str:
         """Send the message of an operator's `send` command to its target nodes, and describe what was sent."""
         sender = self._clients.create_manual_client()
         sent = []

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands.verbs import own
+from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.maelstrom.control import BreakpointHit
 from cluster.maelstrom.message import Message, parse_line
@@ -26,13 +26,13 @@ RULES_MAX = 32
 class _ActiveRule:
     """A `hold` or `break` command that is in force."""
 
-    rule: own.Hold | own.Break
+    rule: user_nodes.Hold | user_nodes.Break
     match_count: int = 0
 
     def matches(self, message: Message) -> bool:
         rule = self.rule
         return (
-            rule.type in (own.ANY_TYPE, message.type)
+            rule.type in (user_nodes.ANY_TYPE, message.type)
             and (not rule.senders or message.sender in rule.senders)
             and (not rule.receivers or message.dest in rule.receivers)
         )
@@ -58,30 +58,30 @@ class Interceptor:
         self._stopped_at: Message | None = None
         self._exempt: set[int] = set()  # delayed by an operator, and so not intercepted again
 
-    def execute(self, command: own.Interception) -> str:
+    def execute(self, command: user_nodes.Interception) -> str:
         """Run a command other than `send`, and describe the result."""
         match command:
-            case own.Hold() | own.Break():
+            case user_nodes.Hold() | user_nodes.Break():
                 return self._add_rule(command)
-            case own.ClearRules(kind=kind):
+            case user_nodes.ClearRules(kind=kind):
                 return self._clear_rules(kind)
-            case own.Deliver(everything=True):
+            case user_nodes.Deliver(everything=True):
                 if not self._network.held:
                     raise UsageError("no messages are held: first run a command such as 'hold * to n1'")
                 return f"messages delivered: {self._deliver_held()}"
-            case own.Duplicate(message=number):
+            case user_nodes.Duplicate(message=number):
                 original = self._network.log.recent.get(number) or self._select_message(number)
                 return self._deliver(self._network.duplicate(original, is_manual=True))
-            case own.Edit():
+            case user_nodes.Edit():
                 return self._edit(self._select_message(command.message), command)
-        assert isinstance(command, own.MessageCommand), "the engine handles `send`"
+        assert isinstance(command, user_nodes.MessageCommand), "the engine handles `send`"
         message = self._select_message(command.message)
         self._withdraw(message)
         message.is_manual = True
-        if isinstance(command, own.Drop):
+        if isinstance(command, user_nodes.Drop):
             self._network.drop_now(message)
             return f"dropped {_describe_message(message)}"
-        if isinstance(command, own.Delay):
+        if isinstance(command, user_nodes.Delay):
             self._exempt.add(message.id)
             self._network.reschedule(message, command.delay_us)
             return f"delayed {_describe_message(message)}"
@@ -109,7 +109,7 @@ class Interceptor:
             self._rules.clear()
             self._deliver_held()
 
-    def _add_rule(self, rule: own.Hold | own.Break) -> str:
+    def _add_rule(self, rule: user_nodes.Hold | user_nodes.Break) -> str:
         if len(self._rules) >= RULES_MAX:
             raise UsageError(f"too many rules (maximum {RULES_MAX}): remove them with 'hold off' or 'break off'")
         self._rules.append(_ActiveRule(rule))
@@ -133,7 +133,7 @@ class Interceptor:
         )
 
     def _matches_hold_rule(self, message: Message) -> bool:
-        return any(isinstance(active.rule, own.Hold) and active.matches(message) for active in self._rules)
+        return any(isinstance(active.rule, user_nodes.Hold) and active.matches(message) for active in self._rules)
 
     def _should_hold(self, message: Message) -> bool:
         if message.id in self._exempt:
@@ -145,7 +145,7 @@ class Interceptor:
         active.match_count += 1
         if active.match_count == active.rule.times:
             self._rules.remove(active)
-        if isinstance(active.rule, own.Break):
+        if isinstance(active.rule, user_nodes.Break):
             self._stopped_at = message
             self._network.is_frozen = True
             self._outbox.send(BreakpointHit())
@@ -191,7 +191,7 @@ class Interceptor:
         self._publish_state()
         return sum(not self._network.deliver_now(message) for message in messages)
 
-    def _edit(self, message: Message, edit: own.Edit) -> str:
+    def _edit(self, message: Message, edit: user_nodes.Edit) -> str:
         try:
             document = msgspec.json.decode(message.line)
         except UNDECODABLE as error:

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.maelstrom.control import FromRouter, Operations, Problem, Severity, Telemetry
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 
 _PROBLEM_INTERVAL_US: Micros = SECOND  # the minimum time between two reports of the same problem on a node
 _HISTORY_BATCH_BYTES_MAX = 512 * 1024

@@ -29,8 +29,9 @@ from cluster.core.kv.ops import Operation, Reply
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
-from cluster.telemetry.control import ControlMessage, EventBatch, History, HistoryLine
+from cluster.telemetry.control import ControlMessage, EventBatch, History
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 
 WIRE_VERSION = 1
 TAG_BYTES = 16

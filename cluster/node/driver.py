@@ -54,9 +54,9 @@ from cluster.node.storage import Storage
 from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.telemetry.events import ClockGap, DigestReported, FaultPlanApplied, LeaderCommit, NodeState, RoleReported
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.node_state import ProcessMetrics, build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
-from cluster.telemetry.turns import RECORD, START
 
 # With this many client writes pending, a leader writes to disk on the storage thread instead of blocking the step.
 PROPOSALS_UNDER_LOAD = 8

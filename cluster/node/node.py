@@ -43,7 +43,6 @@ from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.telemetry.control import (
     MembersChanged,
-    NodeSpec,
     ResumeNodes,
     SetBreakpoints,
     SetPlan,
@@ -53,6 +52,7 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.events import NodeReady, NodeWarning
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
+from cluster.telemetry.specs import NodeSpec
 
 EXIT_OK = 0
 EXIT_ENVIRONMENT = 4  # disk, port or supervisor cannot be used

@@ -23,7 +23,7 @@ from cluster.core.errors import UNDECODABLE
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK, Node
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.event_loop import loop_factory
-from cluster.telemetry.control import NodeSpec
+from cluster.telemetry.specs import NodeSpec
 
 EXIT_USAGE = 2
 # The storage thread must reacquire the GIL quickly after fdatasync. With the default interval, a busy event loop would

@@ -24,8 +24,9 @@ from cluster.net import wire
 from cluster.node.transport import Transport
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
+from cluster.telemetry.input_kinds import START, input_kind
 from cluster.telemetry.turn_reports import SENT_MESSAGES_INDEX, LossReport, RawTurn, capture_turn, encode_turn_reports
-from cluster.telemetry.turns import START, TraceReport, Turn, input_kind
+from cluster.telemetry.turns import TraceReport, Turn
 
 ReportSink = Callable[[bytes], None]
 

@@ -13,7 +13,7 @@ from enum import Enum, auto
 import psutil
 
 from cluster.core.types import NodeId
-from cluster.runtime.platform import TcpAddress, find_tcp_socket, has_socket_inode, supports_socket_lookup
+from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, has_socket_inode, supports_socket_lookup
 from cluster.runtime.process_tree import find_trees
 
 

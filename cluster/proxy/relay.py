@@ -18,7 +18,7 @@ from typing import cast
 
 from cluster.core.types import SECOND, Micros
 from cluster.proxy.delay_queue import DelayQueue
-from cluster.runtime.platform import set_connection_option
+from cluster.runtime.platform.sockets import set_connection_option
 
 _LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout
 

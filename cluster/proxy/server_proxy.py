@@ -31,7 +31,8 @@ from cluster.proxy.links import CLIENT, Link, LinkCounters, LinkTable, Partition
 from cluster.proxy.owners import Outsider, find_owner
 from cluster.proxy.relay import RelayEnd, reset_on_close
 from cluster.proxy.server_connection import ServerConnection
-from cluster.runtime.platform import TcpAddress, set_connection_option
+from cluster.runtime.platform.socket_owners import TcpAddress
+from cluster.runtime.platform.sockets import set_connection_option
 
 CONNECTIONS_MAX = 2_048
 # The limit on connections from one caller to one server, so that no caller can use up `CONNECTIONS_MAX`. All clients

@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.maelstrom.control import LaunchSpec
 from cluster.processes.environment import server_environment
-from cluster.runtime.platform import mark_environment
+from cluster.runtime.platform.marks import mark_environment
 
 EXIT_CANNOT_EXECUTE: Final = 127
 HANDOVER_PIPES: Final = 4  # the number of file descriptors that a `Handover` carries

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 import psutil
 
 from cluster.core.types import SECOND, Micros
-from cluster.runtime.platform import REPORTS_THREAD_STATES
+from cluster.runtime.platform.processes import REPORTS_THREAD_STATES
 from cluster.runtime.process_tree import find_trees
 
 # Listing all processes and reading their usage takes milliseconds, which delays the router's other work.

@@ -14,7 +14,7 @@ from typing import Final
 from cluster.core.types import MS, SECOND, Micros
 from cluster.router.pipes import NodePipes, count_unread_bytes
 from cluster.router.process_groups import Activity, find_members, measure_activity
-from cluster.runtime.platform import REPORTS_THREAD_STATES
+from cluster.runtime.platform.processes import REPORTS_THREAD_STATES
 
 TIMEOUT_US: Final[Micros] = 1 * SECOND
 # On a system that does not report thread states, a runnable thread that waits for a CPU looks idle, so the samples must

@@ -23,8 +23,7 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_workload
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.session.history_input import TEXT_SOURCE_NAME, OpenHistory, read_entries
-from cluster.session.history_input import source_name as source_name  # MOVED
+from cluster.session.history_input import TEXT_SOURCE_NAME, OpenHistory, read_entries, source_name
 from cluster.text.plaintext import TextDecodeError
 
 REGISTER_WORKLOAD = "lin-kv"

@@ -17,8 +17,8 @@ from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS
 from cluster.sim.clients import SLOTS_PER_CLIENT, Client
 from cluster.sim.world import World
-from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.events import AckedCounted
+from cluster.telemetry.history_line import SLOT_PREFIX
 from cluster.telemetry.violations import ViolationDetail
 
 CHECK_NAME = "acked"  # the name under which a loss is reported; a live lab uses the same name

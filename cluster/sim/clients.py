@@ -21,8 +21,8 @@ from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.hot_keys import HOT_KEY_COUNT
 from cluster.sim.rng import SeededRng
-from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.histories import completion_fields, invocation_value
+from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
 
 if TYPE_CHECKING:
     from cluster.sim.world import World

@@ -23,20 +23,12 @@ from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
-from cluster.telemetry.control import HistoryLine, TraceBatch
+from cluster.telemetry.control import TraceBatch
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.observed import ObservedInput, ObservedMessage
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
-from cluster.telemetry.turns import (
-    FIELDS,
-    INITIAL_FIELD_VALUES,
-    RECORD,
-    START,
-    LostMessage,
-    Record,
-    SentMessage,
-    Turn,
-    Value,
-)
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, LostMessage, Record, SentMessage, Turn, Value
 
 ITEMS_MAX: Final = 10_000  # events, turns and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression

@@ -29,7 +29,6 @@ from cluster.core.raft.ready import (
 from cluster.core.types import Role
 from cluster.sim.counters import RunCounters
 from cluster.sim.hot_keys import generation_of_key
-from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.events import (
     ClockGap,
     Event,
@@ -40,6 +39,7 @@ from cluster.telemetry.events import (
     TermRun,
     TuningChanged,
 )
+from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 

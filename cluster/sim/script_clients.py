@@ -10,7 +10,7 @@ from cluster.core.kv.ops import Get, Operation, Put, Reply
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.clients import SLOTS_PER_CLIENT, TIMEOUTS_US, Client
-from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.history_line import SLOT_PREFIX
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 
 if TYPE_CHECKING:

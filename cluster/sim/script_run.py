@@ -30,13 +30,11 @@ from cluster.sim.leader_requests import LeaderRequests
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.script_clients import SingleOperationClient, to_client_operation
 from cluster.sim.script_commands import execute_immediate
-from cluster.sim.script_parsing import encode_script as encode_script  # MOVED
-from cluster.sim.script_parsing import parse_simulated_script as parse_simulated_script  # MOVED
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult, classify_error
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.fold import fold
 from cluster.telemetry.histories import describe_reply
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.expectation import ExpectationCheck
 from cluster.telemetry.script.leader_request import LeaderCommand

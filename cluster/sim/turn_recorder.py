@@ -24,17 +24,8 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer, GossipTraceReport
-from cluster.telemetry.turns import (
-    START,
-    ExternalEvent,
-    LostMessage,
-    Record,
-    SentMessage,
-    TraceReport,
-    Turn,
-    input_kind,
-    message_kind,
-)
+from cluster.telemetry.input_kinds import START, input_kind, message_kind
+from cluster.telemetry.turns import ExternalEvent, LostMessage, Record, SentMessage, TraceReport, Turn
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host

@@ -37,7 +37,6 @@ from cluster.sim.setup import Setup
 from cluster.sim.trace_hash import TraceHasher
 from cluster.sim.tuner import Tuner
 from cluster.sim.turn_recorder import TurnRecorder
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (
     Event,
     FaultBegan,
@@ -45,6 +44,7 @@ from cluster.telemetry.events import (
     LabOpened,
     ProcessChanged,
 )
+from cluster.telemetry.history_line import HistoryLine
 
 STATE_INTERVAL_US: Micros = 100 * MS  # between two samples of the nodes' states for the checkers
 

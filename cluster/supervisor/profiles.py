@@ -17,7 +17,6 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, Micros, NodeId
-from cluster.supervisor.opened_event import build_lab_opened as build_lab_opened  # MOVED
 from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interval_us
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 

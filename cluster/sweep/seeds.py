@@ -23,13 +23,8 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.sim.run import Outcome
 from cluster.sim.setup import Setup
 from cluster.sim.shrink import RUNS_MAX, shrink
-from cluster.sweep.engines import Engine as Engine  # MOVED
-from cluster.sweep.engines import process_pool_engine as process_pool_engine  # MOVED
-from cluster.sweep.engines import serial_engine as serial_engine  # MOVED
-from cluster.sweep.engines import split_into_chunks
-from cluster.sweep.report import build_report as build_report  # MOVED
-from cluster.sweep.totals import Failure as Failure  # MOVED
-from cluster.sweep.totals import SweepTotals as SweepTotals  # MOVED
+from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
+from cluster.sweep.totals import Failure, SweepTotals
 from cluster.telemetry.script.results import LineResult
 
 # The number of failing seeds to keep. More would only be repetitive.

@@ -20,11 +20,7 @@ from cluster.telemetry.durations import format_duration
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
-from cluster.telemetry.outline import Chapter as Chapter  # MOVED
-from cluster.telemetry.outline import LeaderSpan as LeaderSpan  # MOVED
-from cluster.telemetry.outline import Outline as Outline  # MOVED
-from cluster.telemetry.outline import Position as Position  # MOVED
-from cluster.telemetry.outline import SearchMatches as SearchMatches  # MOVED
+from cluster.telemetry.outline import Chapter, LeaderSpan, Outline
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 
 _CHAPTER_EVENTS: Final = frozenset(

@@ -18,15 +18,7 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import Event, NodeEvent
-from cluster.telemetry.history_line import NOT_SWAPPED as NOT_SWAPPED  # MOVED
-from cluster.telemetry.history_line import RESET as RESET  # MOVED
-from cluster.telemetry.history_line import SLOT_PREFIX as SLOT_PREFIX  # MOVED
-from cluster.telemetry.history_line import HistoryLine as HistoryLine  # MOVED
-from cluster.telemetry.specs import SEED_MAX as SEED_MAX  # MOVED
-from cluster.telemetry.specs import LabSpec as LabSpec  # MOVED
-from cluster.telemetry.specs import NodeSpec as NodeSpec  # MOVED
-from cluster.telemetry.specs import OwnSpec as OwnSpec  # MOVED
-from cluster.telemetry.specs import WorkloadSpec as WorkloadSpec  # MOVED
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import ClusterView
 
 # ---- first frame of a connection ----------------------------------------------------------------------------------

@@ -26,29 +26,6 @@ from cluster.core.raft.ready import RaftEvent, RoleChanged, Truncated
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
-from cluster.telemetry.input_kinds import APPEND as APPEND  # MOVED
-from cluster.telemetry.input_kinds import APPEND_RESPONSE as APPEND_RESPONSE  # MOVED
-from cluster.telemetry.input_kinds import DISK as DISK  # MOVED
-from cluster.telemetry.input_kinds import GOSSIP as GOSSIP  # MOVED
-from cluster.telemetry.input_kinds import HEARTBEAT as HEARTBEAT  # MOVED
-from cluster.telemetry.input_kinds import HEARTBEAT_RESPONSE as HEARTBEAT_RESPONSE  # MOVED
-from cluster.telemetry.input_kinds import MESSAGE_FIELDS as MESSAGE_FIELDS  # MOVED
-from cluster.telemetry.input_kinds import MESSAGE_KINDS as MESSAGE_KINDS  # MOVED
-from cluster.telemetry.input_kinds import ORDER as ORDER  # MOVED
-from cluster.telemetry.input_kinds import PRE_VOTE as PRE_VOTE  # MOVED
-from cluster.telemetry.input_kinds import PRE_VOTE_RESPONSE as PRE_VOTE_RESPONSE  # MOVED
-from cluster.telemetry.input_kinds import RECORD as RECORD  # MOVED
-from cluster.telemetry.input_kinds import REQUEST as REQUEST  # MOVED
-from cluster.telemetry.input_kinds import REQUEST_VOTE as REQUEST_VOTE  # MOVED
-from cluster.telemetry.input_kinds import SNAPSHOT as SNAPSHOT  # MOVED
-from cluster.telemetry.input_kinds import SNAPSHOT_RESPONSE as SNAPSHOT_RESPONSE  # MOVED
-from cluster.telemetry.input_kinds import START as START  # MOVED
-from cluster.telemetry.input_kinds import TIMEOUT_NOW as TIMEOUT_NOW  # MOVED
-from cluster.telemetry.input_kinds import TIMER as TIMER  # MOVED
-from cluster.telemetry.input_kinds import VOTE_RESPONSE as VOTE_RESPONSE  # MOVED
-from cluster.telemetry.input_kinds import WAKE as WAKE  # MOVED
-from cluster.telemetry.input_kinds import input_kind as input_kind  # MOVED
-from cluster.telemetry.input_kinds import message_kind as message_kind  # MOVED
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage
 
 Value = int | str | None

@@ -32,11 +32,7 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
-from cluster.telemetry.log_lines import KEY_EVENT_KINDS as KEY_EVENT_KINDS  # MOVED
-from cluster.telemetry.log_lines import LOG_LINES_MAX as LOG_LINES_MAX  # MOVED
-from cluster.telemetry.log_lines import LogLine as LogLine  # MOVED
-from cluster.telemetry.log_lines import display_end_reason as display_end_reason  # MOVED
-from cluster.telemetry.log_lines import display_tag as display_tag  # MOVED
+from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.servers import ServerInfo, nodes_by_target_name
 from cluster.telemetry.traffic import OWN
 from cluster.telemetry.traffic_view import TrafficView

@@ -23,14 +23,14 @@ from cluster.telemetry.control import (
     AckedCountResult,
     CountAcked,
     History,
-    HistoryLine,
     MembersChanged,
     RunOnce,
     RunOnceResult,
     SetRate,
-    WorkloadSpec,
 )
 from cluster.telemetry.histories import completion_fields, describe_reply, first_process_number, invocation_value
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import WorkloadSpec
 from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.control_link import MessageToClient, SupervisorLink
 from cluster.workload.kv_client import KeyValueClient

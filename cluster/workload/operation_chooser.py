@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.core.kv.ops import Cas, Get, Operation, Put
 from cluster.core.types import SECOND, Micros, Rng
-from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.history_line import SLOT_PREFIX
 from cluster.telemetry.hot_keys import GENERATION_S_MAX, hot_key
 
 HOT_KEY_COUNT = 5

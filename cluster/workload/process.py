@@ -13,7 +13,7 @@ import signal
 import msgspec
 
 from cluster.clock.lab_clock import LabClock
-from cluster.telemetry.control import WorkloadSpec
+from cluster.telemetry.specs import WorkloadSpec
 from cluster.workload.client import Client
 from cluster.workload.control_link import SupervisorLink
 from cluster.workload.lab_loop import LabLoop

@@ -40,7 +40,7 @@ from scenarios.original_reports import IncidentSummary, load_report_rows
 from scenarios.packs.discovery import SPEC_FILE as SPEC_FILE
 from scenarios.packs.discovery import incident_directory, looks_like_path
 from scenarios.packs.registry import REGISTRY, missing_directory_errors
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 
 class UnknownIncident(UsageError):

@@ -16,7 +16,7 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 from scenarios.original_reports import load_report_rows
 from scenarios.packs.discovery import SPEC_FILE
 from scenarios.packs.locations import display_path
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
 
 _SCENARIOS_DIR = Path(__file__).parents[1]

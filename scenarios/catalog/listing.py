@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from scenarios.original_reports import IncidentSummary
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 
 class CatalogEntry(msgspec.Struct, frozen=True):

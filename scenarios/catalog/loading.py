@@ -16,7 +16,7 @@ from scenarios.metamorphic import MetamorphicCase
 from scenarios.packs.code import PackOracle, PackWorkload, check_process_module, is_builtin_module
 from scenarios.packs.importer import module_file
 from scenarios.records import OracleResult, Records, RunParams
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 
 

@@ -19,7 +19,7 @@ from scenarios.original_reports import IncidentSummary, load_report_rows
 from scenarios.packs.discovery import SPEC_FILE, find_incidents
 from scenarios.packs.locations import display_path
 from scenarios.packs.registry import REGISTRY, missing_directory_errors
-from scenarios.spec.incident import CUSTOM_FAMILY, IncidentSpec, OriginalReport
+from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport
 from scenarios.spec.parts import suggest_slug
 
 _RESERVED_SLUGS = ("lab",)  # "lab" selects the training drill that runs on the Raft lab instead of an incident

@@ -36,8 +36,9 @@ from cluster.core.types import SECOND
 from scenarios.drill.choice_matching import select_choice
 from scenarios.drill.choices import Choice
 from scenarios.spec.backends import server_names
-from scenarios.spec.model import IncidentSpec, parse_setting
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import parse_setting
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 
 
 class Verb(StrEnum):

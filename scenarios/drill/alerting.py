@@ -16,8 +16,9 @@ from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.observations import AlertState
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.view import evaluate_test
-from scenarios.verdict.metrics import AlertEvaluator, format_message, read_record
+from scenarios.spec.sources import evaluate_test
+from scenarios.verdict.metrics import AlertEvaluator, format_message
+from scenarios.verdict.term_evaluators import read_record
 from scenarios.watch.messages import RecordLines
 
 

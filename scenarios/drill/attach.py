@@ -4,7 +4,7 @@ An instructor sees the root cause and may intervene. An observer sees only what 
 
 Invariants:
 - The drill continues while clients come and go, and is no longer listed once its process exits
-  (`cluster.runtime.platform.named_socket`).
+  (`cluster.runtime.platform.named_sockets`).
 - Only the same OS user may attach.
 - Only an instructor receives the root cause before the drill ends.
 """
@@ -25,7 +25,12 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
-from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
+from cluster.runtime.platform.named_sockets import (
+    list_named_sockets,
+    named_socket,
+    named_socket_address,
+    peer_is_same_user,
+)
 from scenarios.drill.instructor import INSTRUCTOR_HELP, Instructor, build_briefing, describe_objective
 from scenarios.drill.plan import Plan
 from scenarios.drill.session import DrillSession

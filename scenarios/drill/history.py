@@ -9,13 +9,8 @@ from cluster.core.errors import UsageError
 from scenarios.drill.effects import load_effects
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
-from scenarios.drill.resumable import DAY_S as DAY_S  # MOVED
-from scenarios.drill.resumable import ClaimedCheckpoint as ClaimedCheckpoint  # MOVED
-from scenarios.drill.resumable import ResumeState as ResumeState  # MOVED
 from scenarios.drill.resumable import is_active_checkpoint
-from scenarios.drill.saved_drill import FORMAT as FORMAT  # MOVED
-from scenarios.drill.saved_drill import SavedDrill as SavedDrill  # MOVED
-from scenarios.drill.saved_drill import format_version, read, write
+from scenarios.drill.saved_drill import SavedDrill, format_version, read, write
 from scenarios.drill.scoring import score_drill
 from scenarios.spec.model import IncidentSpec
 

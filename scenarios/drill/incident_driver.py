@@ -35,8 +35,9 @@ from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.setting_change import SettingChange
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome
-from scenarios.spec.model import IncidentSpec, parse_setting, resolve_settings
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import parse_setting, resolve_settings
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.request import RunOptions, RunRequest

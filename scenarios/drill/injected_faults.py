@@ -15,7 +15,7 @@ import msgspec
 from scenarios.drill.ground_truth import InjectedFault
 from scenarios.records import Line, Records, RunParams
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
-from scenarios.spec.links import crossing_pairs, parse_link_target
+from scenarios.spec.link_targets import crossing_pairs, parse_link_target
 from scenarios.spec.parts import duration_ms
 
 INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")  # the values of `Fault.do` that interrupt a process

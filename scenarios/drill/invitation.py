@@ -1,7 +1,7 @@
 """Invitations to an on-call drill, from an instructor who has chosen an incident and waits for a trainee.
 
 The trainee learns only a seed, not the incident's name. An invitation is encoded in the name of a socket
-(`cluster.runtime.platform.named_socket`), so it disappears with the instructor's process.
+(`cluster.runtime.platform.named_sockets`), so it disappears with the instructor's process.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.runtime.platform import named_socket
+from cluster.runtime.platform.named_sockets import named_socket
 from scenarios.drill.attach import match_named_sockets
 
 _SOCKET_NAME_TEMPLATE: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"

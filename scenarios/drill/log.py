@@ -13,8 +13,7 @@ import msgspec
 from msgspec import UNSET, UnsetType
 
 from scenarios.drill.action_records import ActionRecord
-from scenarios.drill.batch_result import SERVED_MIN as SERVED_MIN  # MOVED
-from scenarios.drill.batch_result import BatchResult as BatchResult  # MOVED
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.plan import Plan
 from scenarios.drill.setting_change import SettingChange
 from scenarios.drill.team import Member

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 
 from scenarios.drill.log_lines import Level
-from scenarios.spec.view import field
-from scenarios.verdict.metrics import SourceRecord
+from scenarios.spec.sources import field
+from scenarios.verdict.term_evaluators import SourceRecord
 
 # History record type -> level. The type "fail" means that a request was rejected, and "info" that it got no response.
 _HISTORY_LEVELS: dict[str, Level] = {"fail": "WARN", "info": "ERROR"}

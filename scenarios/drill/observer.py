@@ -26,8 +26,8 @@ from scenarios.drill.log_lines import ObservedLine
 from scenarios.drill.observations import NS, BatchObservation, ObservedProcess
 from scenarios.drill.signals import PIPELINE_COUNTERS, SignalMeter
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER, field, format_value
-from scenarios.verdict.metrics import SourceRecord, read_record
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, field, format_value
+from scenarios.verdict.term_evaluators import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 

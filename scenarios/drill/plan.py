@@ -17,7 +17,6 @@ from msgspec.structs import force_setattr, replace
 
 from scenarios.drill.choices import Choice, pick_incident_choices
 from scenarios.drill.releases import Decoy, list_trigger_settings, plan_decoys
-from scenarios.drill.releases import are_compatible as are_compatible  # MOVED
 from scenarios.drill.setting_change import SettingChange
 from scenarios.spec.model import IncidentSpec, SettingSpec
 

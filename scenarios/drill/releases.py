@@ -14,7 +14,8 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.drill.setting_change import SettingChange, setting_name
-from scenarios.spec.model import IncidentSpec, resolve_settings
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import resolve_settings
 
 _STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
 

@@ -13,7 +13,7 @@ from typing import Literal
 import msgspec
 
 from cluster.core.errors import UsageError
-from cluster.runtime.platform import is_running
+from cluster.runtime.platform.processes import is_running
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.drill.log import DrillLog

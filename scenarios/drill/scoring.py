@@ -8,10 +8,8 @@ Invariants:
 
 from __future__ import annotations
 
-from scenarios.drill.batch_result import SERVED_MIN as SERVED_MIN  # MOVED
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.log import DrillLog
-from scenarios.drill.log import Remark as Remark  # MOVED
 from scenarios.drill.rules import assessment, impact, v1, v2
 from scenarios.drill.score import (
     Score,

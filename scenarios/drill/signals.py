@@ -17,8 +17,9 @@ from typing import NamedTuple
 
 from scenarios.drill.observations import ERRORS, LATENCY, NS, TRAFFIC, Signal
 from scenarios.spec.drill import BusinessMetric
-from scenarios.spec.view import field
-from scenarios.verdict.metrics import SourceRecord, expression_sources, sample_metric
+from scenarios.spec.sources import field
+from scenarios.verdict.metrics import expression_sources, sample_metric
+from scenarios.verdict.term_evaluators import SourceRecord
 
 PIPELINE_COUNTERS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
 _NS_PER_MS = 1_000_000

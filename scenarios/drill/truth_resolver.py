@@ -20,12 +20,14 @@ from scenarios.drill.observer import observe_run
 from scenarios.records import Evidence as Violation
 from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import Outcome
-from scenarios.spec.alerts import parse_conditioned_source, parse_terms
 from scenarios.spec.backends import server_names
-from scenarios.spec.drill import FAULTED, DetailQuestion, EvidenceRule, ImpactUnit, RecordSelection
+from scenarios.spec.drill import ImpactUnit
+from scenarios.spec.evidence import FAULTED, DetailQuestion, EvidenceRule, RecordSelection
+from scenarios.spec.expressions import parse_conditioned_source, parse_terms
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.view import field, format_value
-from scenarios.verdict.metrics import SourceRecord, evaluate_metric, matches_source, read_record
+from scenarios.spec.sources import field, format_value
+from scenarios.verdict.metrics import evaluate_metric
+from scenarios.verdict.term_evaluators import SourceRecord, matches_source, read_record
 
 LinePosition = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 

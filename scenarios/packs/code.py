@@ -26,7 +26,7 @@ from scenarios.metamorphic import MetamorphicCase
 from scenarios.packs.importer import module_file, package_for
 from scenarios.packs.locations import display_path, error_location, error_summary
 from scenarios.records import OracleResult, Records, RunParams
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 
 WORKLOAD_MODULES = ("workload", "play")

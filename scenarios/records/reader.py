@@ -35,16 +35,8 @@ from cluster.text.documents import DocumentError, check_json_structure
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
 from scenarios.record_writer import GENESIS_HASH, digest
-from scenarios.records.lines import Line as Line  # MOVED
-from scenarios.records.lines import RecordsDamaged as RecordsDamaged  # MOVED
-from scenarios.records.lines import decode_record
-from scenarios.records.oracle_result import OracleResult as OracleResult  # MOVED
+from scenarios.records.lines import Line, RecordsDamaged, decode_record
 from scenarios.records.outcome import fault_name
-from scenarios.records.queries import IN_PROGRESS as IN_PROGRESS  # MOVED
-from scenarios.records.queries import IntentOutcomes as IntentOutcomes  # MOVED
-from scenarios.records.queries import arrived_exactly_once as arrived_exactly_once  # MOVED
-from scenarios.records.queries import classify_intents as classify_intents  # MOVED
-from scenarios.records.queries import first_dump_ns as first_dump_ns  # MOVED
 from scenarios.records.version import check_version
 
 MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault

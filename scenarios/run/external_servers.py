@@ -23,8 +23,8 @@ from scenarios.run.backend_overrides import BackendOverrides, check_packages, su
 from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.faults import LINK_FAULTS, Fault
-from scenarios.spec.incident import BUILTIN_CLUSTER_KINDS, IncidentSpec
 from scenarios.spec.link_targets import crossing_pairs, parse_link_target
+from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec
 from scenarios.spec.settings import condition_holds
 
 

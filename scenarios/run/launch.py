@@ -28,7 +28,7 @@ from scenarios.run.proxies import PROXY_APP, Proxies, prepare_proxies
 from scenarios.run.servers import modules_to_preload, prepare_servers
 from scenarios.run.traces import Traces
 from scenarios.spec.backends import server_names
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished
 from scenarios.watch.request import Accepted

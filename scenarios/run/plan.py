@@ -14,7 +14,7 @@ from scenarios.records import RunParams
 from scenarios.run.backend_overrides import BackendOverrides, check_urls
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
 from scenarios.spec.faults import failpoints_of
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings, spec_for_settings, without_faults
 from scenarios.watch.request import RunOptions
 

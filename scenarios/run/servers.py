@@ -23,7 +23,6 @@ from cluster.processes import ports
 from cluster.processes.zygote import Report
 from scenarios.records import RunParams
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
-from scenarios.run.backend_overrides import check_urls as check_urls  # MOVED
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.link_rules import LinkRule
 from scenarios.spec.link_targets import DirectedLink

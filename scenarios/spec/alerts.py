@@ -19,10 +19,7 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from scenarios.spec.expressions import Term as Term  # MOVED
-from scenarios.spec.expressions import expression_errors as expression_errors  # MOVED
-from scenarios.spec.expressions import parse_conditioned_source as parse_conditioned_source  # MOVED
-from scenarios.spec.expressions import parse_terms as parse_terms  # MOVED
+from scenarios.spec.expressions import expression_errors
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.sources import COMPARISON
 

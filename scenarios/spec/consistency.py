@@ -21,7 +21,10 @@ from scenarios.spec.backends import (
 from scenarios.spec.demo import demo_errors
 from scenarios.spec.drill import drill_errors
 from scenarios.spec.fault_validation import SpecNames, fault_errors
-from scenarios.spec.incident import (
+from scenarios.spec.links import LinkSpec
+from scenarios.spec.matrix import matrix_errors
+from scenarios.spec.messages import format_choices
+from scenarios.spec.model import (
     BUILTIN_CLUSTER_KINDS,
     IncidentSpec,
     OriginalReport,
@@ -29,9 +32,6 @@ from scenarios.spec.incident import (
     SettingSpec,
     VerdictRule,
 )
-from scenarios.spec.links import LinkSpec
-from scenarios.spec.matrix import matrix_errors
-from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import SLUG_LENGTH_MAX, duplicate_errors, duration_errors, unknown_setting_error
 from scenarios.spec.processes import expand_process_counts, proc_errors, process_count_errors, with_valid_counts
 from scenarios.spec.view_validation import view_errors

@@ -34,7 +34,7 @@ from scenarios.spec.aliases import documented_value
 from scenarios.spec.faults import FaultType
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.sources import COMPARISON, source_errors
-from scenarios.spec.view_tables import View
+from scenarios.spec.view import View
 
 ANSWERS_MAX = 5  # answers to `question`, including the right one
 SCALE_MAX = 16  # the largest value of `scale`

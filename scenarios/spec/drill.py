@@ -16,11 +16,12 @@ import msgspec
 
 from scenarios.spec.alerts import Alert, alert_errors
 from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
-from scenarios.spec.evidence import FAULTED as FAULTED  # MOVED
-from scenarios.spec.evidence import DetailQuestion as DetailQuestion  # MOVED
-from scenarios.spec.evidence import EvidenceRule as EvidenceRule  # MOVED
-from scenarios.spec.evidence import RecordSelection as RecordSelection  # MOVED
-from scenarios.spec.evidence import detail_errors, evidence_errors
+from scenarios.spec.evidence import (
+    DetailQuestion,
+    EvidenceRule,
+    detail_errors,
+    evidence_errors,
+)
 from scenarios.spec.expressions import expression_errors
 from scenarios.spec.parts import SpecTable, duplicate_errors, empty_text_errors, unknown_value_error
 

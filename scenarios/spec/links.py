@@ -20,9 +20,6 @@ from typing import NamedTuple
 import msgspec
 
 from scenarios.spec.link_targets import DirectedLink
-from scenarios.spec.link_targets import crossing_pairs as crossing_pairs  # MOVED
-from scenarios.spec.link_targets import parse_link_target as parse_link_target  # MOVED
-from scenarios.spec.link_targets import parse_one_way_link as parse_one_way_link  # MOVED
 from scenarios.spec.parts import DurationSpec, SpecTable
 
 PROXY_PREFIX = "x"  # proxies are named x1, x2, …

@@ -1,14 +1,185 @@
-"""Re-exports names that have moved."""
+"""`IncidentSpec`, the parsed form of `incident.toml`, and the tables that have no module of their own.
 
-from scenarios.spec.incident import BUILTIN_CLUSTER_KINDS as BUILTIN_CLUSTER_KINDS  # MOVED
-from scenarios.spec.incident import Conflict as Conflict  # MOVED
-from scenarios.spec.incident import IncidentSpec as IncidentSpec  # MOVED
-from scenarios.spec.incident import OriginalReport as OriginalReport  # MOVED
-from scenarios.spec.incident import ScenarioInfo as ScenarioInfo  # MOVED
-from scenarios.spec.incident import SettingSpec as SettingSpec  # MOVED
-from scenarios.spec.incident import VerdictRule as VerdictRule  # MOVED
-from scenarios.spec.parser import parse_spec as parse_spec  # MOVED
-from scenarios.spec.settings import condition_holds as condition_holds  # MOVED
-from scenarios.spec.settings import parse_setting as parse_setting  # MOVED
-from scenarios.spec.settings import resolve_settings as resolve_settings  # MOVED
-from scenarios.spec.settings import spec_for_settings as spec_for_settings  # MOVED
+A spec describes how to reproduce one failure: the processes to start, the faults to inject, and the settings that make
+the difference. For example, the setting `fencing` may be "off" in the incident's broken variant, which fails, and "on"
+in its fixed variant, which does not. The two variants differ only in their settings.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from scenarios.spec.backends import BUILTIN_CLUSTERS, Backend
+from scenarios.spec.demo import DemoSpec
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.faults import Fault
+from scenarios.spec.links import LinkSpec
+from scenarios.spec.matrix import MatrixSpec
+from scenarios.spec.parts import SpecTable
+from scenarios.spec.processes import ProcessSpec
+from scenarios.spec.view import View, Window
+
+Variant = Literal["broken", "canonical"]  # the broken and the fixed variant, as run directories and JSON name them
+Mechanism = str  # the kind of coordination that fails in an incident
+CUSTOM_FAMILY = "Custom incidents"
+# The kinds of backend, such as "etcd", whose servers faultline implements itself.
+BUILTIN_CLUSTER_KINDS = tuple(BUILTIN_CLUSTERS)
+
+
+class ScenarioInfo(SpecTable, frozen=True):
+    """The `[scenario]` table.
+
+    Attributes:
+        number: The incident's number in the list of built-in incidents; 0 for any other incident.
+        title: A one-line description. It defaults to the slug.
+        family: The group of incidents on the same topic, under which the incident is listed.
+        mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
+        duration_s: The time limit; the run ends then even if its clients have not finished.
+        must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
+        original_time_scale: How much slower the original failure was: 30 if its 30 s lease lasts 1 s in a run.
+        typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
+        core_share: The fraction of a CPU core that each process needs. If the machine has less, the run is slowed down.
+    """
+
+    slug: str
+    n: int = msgspec.field(default=0, name="n")
+    title: str = ""
+    family: str = CUSTOM_FAMILY
+    mechanism: Mechanism = ""
+    duration_s: float = 60.0
+    summary: str = ""
+    must_run_alone: bool = msgspec.field(default=False, name="alone")
+    exact_scale: float = msgspec.field(default=1.0, name="exact_scale")
+    typical_durations_s: tuple[float, float] = msgspec.field(default=(0.0, 0.0), name="usual_s")
+    core_share: float = 0.0
+
+
+class OriginalReport(SpecTable, frozen=True):
+    """The `[report]` table: the written account of the failure on which the incident is based.
+
+    Attributes:
+        system, goal: The system in which the failure occurred, and its purpose.
+        failure, impact: What happened, and the consequences.
+        patterns: The design flaws that cause the failure.
+        fixes: The recommended fixes.
+        references: Related incidents and reading.
+    """
+
+    issue: str = msgspec.field(default="", name="issue")
+    situation: str = msgspec.field(default="", name="situation")
+    task: str = msgspec.field(default="", name="task")
+    action: str = msgspec.field(default="", name="action")
+    result: str = msgspec.field(default="", name="result")
+    patterns: tuple[str, ...] = ()
+    fixes: tuple[str, ...] = msgspec.field(default=(), name="canonical")
+    real_world: tuple[str, ...] = msgspec.field(default=(), name="real_world")
+
+
+class SettingSpec(SpecTable, frozen=True):
+    """A `[[setting]]` table: one setting, with its values in the `broken` and `fixed` variants.
+
+    Attributes:
+        values: The allowed values. By default, these are the broken and the fixed value.
+        is_live: Whether it can be changed during a run, with the command `set NAME VALUE`.
+        live_caveat: The damage that remains after a live change to the fixed value, such as "old locks never expire".
+        patterns: The design flaws in `OriginalReport.patterns` that the broken value reproduces.
+        fixes: The fixes in `OriginalReport.fixes` that the fixed value implements.
+        configures_failure: Whether it controls the injected failure, such as the length of a pause, and not the
+            service. An on-call drill does not offer such a setting.
+        unsupported: Known but unsupported values, each with the reason.
+        renamed_values: Maps the old name of a value, which is still accepted, to its current name.
+    """
+
+    name: str
+    values: tuple[str, ...]
+    broken: str
+    fixed: str = msgspec.field(name="canonical")
+    help: str = ""
+    # Processes must read a live setting with `process.setting(name)` on each use. A setting that is passed as an
+    # argument (`args = { x = "$name" }`) is read once, so it cannot be live.
+    is_live: bool = msgspec.field(default=False, name="hot")
+    live_caveat: str = msgspec.field(default="", name="late")
+    patterns: tuple[str, ...] = ()
+    fixes: tuple[str, ...] = msgspec.field(default=(), name="cures")
+    configures_failure: bool = msgspec.field(default=False, name="staged")
+    unsupported: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
+    formerly: dict[str, str] = msgspec.field(default_factory=dict, name="formerly")
+
+    def value_in(self, variant: str) -> str:
+        """Return the setting's value in a `Variant`."""
+        return {"broken": self.broken, "canonical": self.fixed}[variant]
+
+
+class Conflict(SpecTable, frozen=True):
+    """A `[[conflict]]` table: setting values that cannot be combined, and the reason."""
+
+    settings: dict[str, str] = msgspec.field(name="toggles")
+    reason: str = msgspec.field(name="why")
+
+
+class VerdictRule(SpecTable, frozen=True):
+    """The `[verdict]` table.
+
+    Attributes:
+        violation_rule: The name of the rule that the broken variant violates, such as "duplicate_charge".
+        min_violations: The fewest violations with which a run of the broken variant counts as reproducing the incident.
+        max_violations: The most violations that a passing run may have.
+    """
+
+    violation_rule: str = msgspec.field(default="", name="bad")
+    min_violations: int = msgspec.field(default=1, name="at_least")
+    max_violations: int = 0
+
+
+class Observable(SpecTable, frozen=True):
+    """An `[[observable]]` table: a hint for the user about what to watch in the dashboard pane `view`."""
+
+    view: Literal["topology", "raft", "phi", "gossip", "ledger", "metrics", "events"]
+    description: str = msgspec.field(name="what")
+
+
+class IncidentSpec(SpecTable, frozen=True, kw_only=True):
+    """A complete incident spec. Each field is one TOML table or array of tables.
+
+    Attributes:
+        matrix: The two settings whose values `faultline matrix` combines.
+        view: The incident's own dashboard pane.
+        window: The period in which a fault causes violations.
+        errata: Corrections to the original report.
+    """
+
+    scenario: ScenarioInfo
+    report: OriginalReport = msgspec.field(default=OriginalReport(), name="seed")
+    processes: tuple[ProcessSpec, ...] = msgspec.field(name="proc")
+    backends: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
+    links: tuple[LinkSpec, ...] = msgspec.field(default=(), name="link")
+    settings: tuple[SettingSpec, ...] = msgspec.field(name="toggle")
+    conflicts: tuple[Conflict, ...] = msgspec.field(default=(), name="conflict")
+    matrix: MatrixSpec | None = None
+    faults: tuple[Fault, ...] = msgspec.field(default=(), name="fault")
+    verdict: VerdictRule = VerdictRule()
+    observables: tuple[Observable, ...] = msgspec.field(default=(), name="observable")
+    view: View = View()
+    window: Window | None = None
+    errata: tuple[str, ...] = msgspec.field(default=(), name="erratum")
+    drill: DrillSpec = DrillSpec()
+    demo: DemoSpec | None = None
+
+    @property
+    def slug(self) -> str:
+        return self.scenario.slug
+
+    @property
+    def has_drill(self) -> bool:
+        return self.drill != DrillSpec()
+
+    def variant_settings(self, variant: str) -> dict[str, str]:
+        """Return the value of each setting in a `Variant`."""
+        return {setting.name: setting.value_in(variant) for setting in self.settings}
+
+    @property
+    def assignments(self) -> frozenset[str]:
+        """Every valid `SETTING=VALUE`."""
+        return frozenset(f"{setting.name}={value}" for setting in self.settings for value in setting.values)

@@ -18,7 +18,7 @@ from cluster.text.plaintext import look_alike_hint
 from scenarios.spec.aliases import convert_to_internal_names, path_as_written
 from scenarios.spec.consistency import numbered_process_names, spec_errors
 from scenarios.spec.faults import expand_in_turn_faults
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.numbers import number_errors, without_invalid_numbers
 from scenarios.spec.positions import line_by_key, nearest_line
 from scenarios.spec.processes import expand_process_counts

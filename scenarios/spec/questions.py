@@ -16,7 +16,7 @@ import msgspec
 from scenarios.spec.diagnoses import split_reason
 
 if TYPE_CHECKING:  # the dashboard imports this module before its first frame, and must not load the spec parser
-    from scenarios.spec.incident import IncidentSpec
+    from scenarios.spec.model import IncidentSpec
 
 HARMFUL_MAX = 2  # harmful actions offered as wrong answers to the question about the fix
 CAUSES_MAX = 4  # root causes offered, including the right one

@@ -12,7 +12,7 @@ import msgspec
 from cluster.commands.normalization import match_name, match_value
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 
 def spec_for_settings(spec: IncidentSpec, settings: Mapping[str, str]) -> IncidentSpec:

@@ -1,26 +1,173 @@
-"""Re-exports names that have moved."""
+"""The `[view]` and `[window]` tables of an incident spec: how the dashboard displays a run of the incident.
 
-from scenarios.spec.sources import COMPARISON as COMPARISON  # MOVED
-from scenarios.spec.sources import KIND_FIELD_BY_FOLDER as KIND_FIELD_BY_FOLDER  # MOVED
-from scenarios.spec.sources import Source as Source  # MOVED
-from scenarios.spec.sources import evaluate_test as evaluate_test  # MOVED
-from scenarios.spec.sources import field as field  # MOVED
-from scenarios.spec.sources import format_value as format_value  # MOVED
-from scenarios.spec.sources import kind_of as kind_of  # MOVED
-from scenarios.spec.sources import parse_source as parse_source  # MOVED
-from scenarios.spec.sources import source_errors as source_errors  # MOVED
-from scenarios.spec.view_matching import column_part_for as column_part_for  # MOVED
-from scenarios.spec.view_matching import concerns_file as concerns_file  # MOVED
-from scenarios.spec.view_matching import meets_conditions as meets_conditions  # MOVED
-from scenarios.spec.view_matching import parse_show as parse_show  # MOVED
-from scenarios.spec.view_matching import retracts_value as retracts_value  # MOVED
-from scenarios.spec.view_matching import stage_text as stage_text  # MOVED
-from scenarios.spec.view_matching import stage_value as stage_value  # MOVED
-from scenarios.spec.view_tables import Column as Column  # MOVED
-from scenarios.spec.view_tables import ColumnStage as ColumnStage  # MOVED
-from scenarios.spec.view_tables import Curve as Curve  # MOVED
-from scenarios.spec.view_tables import Strip as Strip  # MOVED
-from scenarios.spec.view_tables import View as View  # MOVED
-from scenarios.spec.view_tables import Window as Window  # MOVED
-from scenarios.spec.view_tables import rule_display_name as rule_display_name  # MOVED
-from scenarios.spec.view_validation import view_errors as view_errors  # MOVED
+The dashboard builds its display from records, the JSON lines that the run's processes write. This view is a table with
+one row per order, and a column that counts the order's charges and turns red at the second one:
+
+    [view]
+    title = "orders"
+    rows = "order"                      # the record field that identifies a row
+    [[view.column]]
+    title = "charges"
+    source = "ledger/payd:charged"      # the records to use (see `scenarios.spec.sources`)
+    show = "count"
+    bad = "> 1"
+
+Colors are only visual hints, and never affect the run's verdict.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Rejects unknown keys, so that a typo cannot silently select a default."""
+
+
+class ColumnStage(_ViewTable, frozen=True):
+    """One stage of a row's progress, such as "asking" or "waiting". A column with stages shows each row's latest one.
+
+    Attributes:
+        source, where, row_field: Select the records that put a row into this stage, as in `Column`.
+        text: The text to show, with `{field}` placeholders. An empty text clears the cell.
+        tested_text: What the column's `bad` and `good` tests apply to, if not `text`. It may have placeholders too.
+    """
+
+    of: str = msgspec.field(name="of")
+    text: str = msgspec.field(default="", name="says")
+    where: dict[str, str] = {}
+    row: str = msgspec.field(default="", name="row")
+    value: str = msgspec.field(default="", name="value")
+
+
+class Column(_ViewTable, frozen=True):
+    """A column of the table, which either summarizes one source or shows stages.
+
+    Attributes:
+        source: The records to summarize.
+        stages: Instead of `source`, the stages that the column can show.
+        show: How a row's records become one value:
+            - "count": The number of records.
+            - "FIELD" or "newest FIELD": The latest value of the field.
+            - "sum FIELD": The sum of its values.
+            - "words FIELD": All of its values, in order.
+            - "each FIELD": The first letter of each of its values.
+            - "repeats FIELD ...": The number of records that equal an earlier one in these fields.
+        where: Use only records that have these field values.
+        row_field: The field that identifies the row, if it differs from `View.row_field`.
+        until: Sources whose records clear a cell. For example, a `lock.released` record clears the lock's holder.
+        bad, good: Tests, such as "> 1", that color a value red or green.
+        same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
+        gauge_max: If not 0, a bar is drawn beside the number, and is full at this value.
+        strip: Whether the value is an array to draw as a `Strip`. Only the last column can be one.
+    """
+
+    title: str
+    of: str = msgspec.field(default="", name="of")
+    stage: tuple[ColumnStage, ...] = msgspec.field(default=(), name="stage")
+    show: str = "count"
+    where: dict[str, str] = {}
+    row: str = msgspec.field(default="", name="row")
+    # A clearing record must be in a file that `source` selects, and must contain the value that the cell shows.
+    until: tuple[str, ...] = ()
+    bad: str = ""
+    good: str = ""
+    same_as: str = ""
+    gauge: float = msgspec.field(default=0.0, name="gauge")
+    strip: bool = False
+
+
+class Strip(msgspec.Struct, frozen=True):
+    """An array, such as a Count-Min sketch's counters, that a column with `strip = true` draws on one line.
+
+    Attributes:
+        levels: One digit per element, from 0 (empty) to 9 (full). The column's `bad` test applies to each digit.
+        marked: The indexes of the elements to highlight.
+        used: How many leading elements are in use; None for all.
+    """
+
+    levels: str
+    marked: tuple[int, ...] = ()
+    used: int | None = None
+
+
+class Curve(_ViewTable, frozen=True, kw_only=True):
+    """A chart of one value over time.
+
+    Attributes:
+        source: The records to plot, such as `trace/gateway:bucket.level`.
+        show: The field to plot, or "count" for the number of records.
+        y_max: The top of the y axis.
+        y_below_zero: How far the y axis extends below zero.
+        where: Use only records that have these field values.
+        bad: A test such as "> 200". Values that meet it are red.
+    """
+
+    title: str
+    of: str = msgspec.field(name="of")
+    show: str
+    full: float = msgspec.field(name="full")
+    depth: float = msgspec.field(default=0.0, name="depth")
+    where: dict[str, str] = {}
+    bad: str = ""
+
+
+class View(_ViewTable, frozen=True):
+    """The incident's own dashboard pane. It is a table, unless one of the layout attributes is set.
+
+    Attributes:
+        row_field: The record field that identifies a row, such as "order".
+        workload_row_field: The same field in the generated workload. With it, rows appear before their first record.
+        counters: Single values below the table. Each is computed like a column, but over all rows.
+        curves: Charts below the table.
+        note: A legend, shown at the bottom if there is room.
+        rule_labels: Display names for the rules that a run can violate, such as `old_maps = "seconds with stale maps"`.
+
+    Layout attributes:
+        racks: The servers of each rack. Each row is drawn as a server, with the first column as its state.
+        ring: The servers in ring order. Each row is drawn as a server; its first column says why the server is out of
+            the ring, and its second counts the data that it received.
+        as_glyph_grid: Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
+        as_boxes: Draw each row as one large box, filled according to its first column. Suits a few dozen rows.
+        diff_column: The title of a column whose values are drawn as documents, with their differences highlighted.
+    """
+
+    title: str = ""
+    rows: str = msgspec.field(default="", name="rows")
+    workload: str = msgspec.field(default="", name="workload")
+    racks: dict[str, tuple[str, ...]] = {}
+    ring: tuple[str, ...] = ()
+    tiles: bool = msgspec.field(default=False, name="tiles")
+    # For collaborative editing. If another column has `show = "words FIELD"`, it is shown as the user's input.
+    texts: str = msgspec.field(default="", name="texts")
+    cells: bool = msgspec.field(default=False, name="cells")
+    note: str = ""
+    rules: dict[str, str] = msgspec.field(default_factory=dict, name="rules")
+    column: tuple[Column, ...] = msgspec.field(default=(), name="column")
+    counter: tuple[Column, ...] = msgspec.field(default=(), name="counter")
+    curve: tuple[Curve, ...] = msgspec.field(default=(), name="curve")
+
+
+# Selects the records for a column. A column with stages has one selector per stage; any other column is its own.
+RecordSelector = Column | ColumnStage
+
+
+def rule_display_name(view: View, rule: str) -> str:
+    """Return the name under which violations of `rule` are displayed (see `View.rule_labels`)."""
+    return view.rules.get(rule, rule.replace("_", " "))
+
+
+class Window(_ViewTable, frozen=True):
+    """The `[window]` table: the period in which `process` is vulnerable to a fault, such as while it holds a lock.
+
+    The dashboard shows whether each fault was injected within this period.
+
+    Attributes:
+        opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
+        closes: The source of the record that ends it.
+    """
+
+    process: str
+    opens: str
+    closes: str
+    what: str = msgspec.field(name="what")

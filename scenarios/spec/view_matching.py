@@ -9,7 +9,7 @@ import re
 from typing import Any
 
 from scenarios.spec.sources import field, format_value, parse_source, record_payload
-from scenarios.spec.view_tables import Column, ColumnStage, Curve, RecordSelector
+from scenarios.spec.view import Column, ColumnStage, Curve, RecordSelector
 
 _FIELD_PLACEHOLDER = re.compile(r"\{(\w+)\}")
 

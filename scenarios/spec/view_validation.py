@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from cluster.commands.words import did_you_mean
 from scenarios.spec.messages import format_choices
 from scenarios.spec.sources import COMPARISON, find_source, source_errors
+from scenarios.spec.view import Column, Curve, View, Window
 from scenarios.spec.view_matching import parse_show, selectors_of
-from scenarios.spec.view_tables import Column, Curve, View, Window
 
 _SHOW_VALUE = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
 

@@ -15,7 +15,7 @@ from scenarios.faults.log import comparable_log
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, format_violation_count
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 
 class PairResult(msgspec.Struct, frozen=True):

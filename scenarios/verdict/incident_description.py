@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from scenarios.original_reports import IncidentSummary
 from scenarios.records.outcome import fault_name, format_incident_number
 from scenarios.spec.faults import Fault
-from scenarios.spec.incident import IncidentSpec, OriginalReport
+from scenarios.spec.model import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
 from scenarios.verdict.run_summary import mask_controls_by_line
 

@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 from scenarios.verdict.run_summary import violations_by_rule
 

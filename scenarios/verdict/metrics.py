@@ -16,10 +16,13 @@ from scenarios.records.outcome import AlertFired
 from scenarios.spec.alerts import Alert
 from scenarios.spec.expressions import parse_terms
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, Source, evaluate_test
-from scenarios.verdict.term_evaluators import EVALUATOR_BY_FUNCTION, NS_PER_S, Value
-from scenarios.verdict.term_evaluators import SourceRecord as SourceRecord  # MOVED
-from scenarios.verdict.term_evaluators import matches_source as matches_source  # MOVED
-from scenarios.verdict.term_evaluators import read_record as read_record  # MOVED
+from scenarios.verdict.term_evaluators import (
+    EVALUATOR_BY_FUNCTION,
+    NS_PER_S,
+    SourceRecord,
+    Value,
+    read_record,
+)
 
 EVALUATION_INTERVAL_NS = 100_000_000
 

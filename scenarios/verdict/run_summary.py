@@ -8,7 +8,7 @@ from cluster.core.errors import UsageError
 from cluster.text.plaintext import mask_controls
 from scenarios import catalog
 from scenarios.records.outcome import Outcome, format_violation_count, variant_name
-from scenarios.spec.view_tables import View, rule_display_name
+from scenarios.spec.view import View, rule_display_name
 from scenarios.verdict.expectations import CaseResult, PairResult
 
 _VIOLATIONS_SHOWN_MAX = 3

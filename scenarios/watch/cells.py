@@ -7,16 +7,9 @@ The incident spec fills a cell in one of two ways (`scenarios.spec.view`):
 
 from __future__ import annotations
 
-from scenarios.spec.view import (
-    Column,
-    ColumnStage,
-    field,
-    format_value,
-    parse_show,
-    retracts_value,
-    stage_text,
-    stage_value,
-)
+from scenarios.spec.sources import field, format_value
+from scenarios.spec.view import Column, ColumnStage
+from scenarios.spec.view_matching import parse_show, retracts_value, stage_text, stage_value
 from scenarios.watch.messages import Record, record_time_ns
 from scenarios.watch.run_view import Cell
 

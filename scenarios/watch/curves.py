@@ -6,7 +6,8 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from scenarios.spec.view import field, kind_of, meets_conditions, parse_source
+from scenarios.spec.sources import field, kind_of, parse_source
+from scenarios.spec.view_matching import meets_conditions
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, RunView, Sample
 

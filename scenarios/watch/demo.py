@@ -16,7 +16,7 @@ import re
 from collections.abc import Callable, Iterable
 
 from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
-from scenarios.spec.view import evaluate_test, format_value, parse_source
+from scenarios.spec.sources import evaluate_test, format_value, parse_source
 from scenarios.watch.cells import format_cell
 from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import RunView

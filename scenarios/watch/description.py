@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from scenarios.records import Records, RunParams
 from scenarios.records.retention import in_use
-from scenarios.spec.model import IncidentSpec, condition_holds, spec_for_settings
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import condition_holds, spec_for_settings
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
 from scenarios.watch.messages import (
     LINES_MAX,

@@ -10,7 +10,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.spec.view import Column, format_value, parse_show
+from scenarios.spec.sources import format_value
+from scenarios.spec.view import Column
+from scenarios.spec.view_matching import parse_show
 from scenarios.watch.cells import format_cell
 from scenarios.watch.ratings import Rating, rate_value
 from scenarios.watch.run_pair import Change, RatedValue, RunPair

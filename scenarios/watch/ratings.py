@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-from scenarios.spec.view import Column, evaluate_test, format_value, parse_show
+from scenarios.spec.sources import evaluate_test, format_value
+from scenarios.spec.view import Column
+from scenarios.spec.view_matching import parse_show
 from scenarios.watch.run_view import COUNTER_ROW, CellRef, RunView
 
 

@@ -17,11 +17,8 @@ import msgspec
 from msgspec.structs import replace
 
 from scenarios.spec.links import PROXY_STARTED_EVENT
-from scenarios.spec.view import (
-    KIND_FIELD_BY_FOLDER,
-    format_value,
-    parse_show,
-)
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, format_value
+from scenarios.spec.view_matching import parse_show
 from scenarios.watch.curves import update_curves
 from scenarios.watch.messages import (
     Clock,

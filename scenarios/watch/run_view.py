@@ -19,9 +19,6 @@ import msgspec
 from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View
 from scenarios.watch.messages import RunDescription
-from scenarios.watch.window import WINDOW_OPEN_MIN_NS as WINDOW_OPEN_MIN_NS  # MOVED
-from scenarios.watch.window import describe_window_position as describe_window_position  # MOVED
-from scenarios.watch.window import is_window_open as is_window_open  # MOVED
 
 ROWS_MAX = 2_000
 TRACE_EVENTS_MAX = 400

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.spec.view import column_part_for, concerns_file, field, kind_of
+from scenarios.spec.sources import field, kind_of
+from scenarios.spec.view_matching import column_part_for, concerns_file
 from scenarios.watch.cells import update_cell
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.run_view import ROWS_MAX, Cell, RecordKey, RunView, ValueSource

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-from scenarios.spec.view import Column, ColumnStage, field, format_value, parse_show, stage_text
+from scenarios.spec.sources import field, format_value
+from scenarios.spec.view import Column, ColumnStage
+from scenarios.spec.view_matching import parse_show, stage_text
 from scenarios.watch.messages import Record
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, TIMELINE_SLOTS_MAX, RecordKey, RunView, ValueSource
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from scenarios.spec.view import kind_of, parse_source
+from scenarios.spec.sources import kind_of, parse_source
 from scenarios.watch.messages import RecordLines, record_time_ns
 
 if TYPE_CHECKING:

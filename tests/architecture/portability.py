@@ -1,4 +1,4 @@
-"""Finds platform checks and Linux-only interfaces, which belong in `cluster/runtime/platform.py` alone."""
+"""Finds platform checks and Linux-only interfaces, which belong in `cluster/runtime/platform/` alone."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from contextlib import suppress
 from tests.architecture.source import Finding, Source
 from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_METHODS
 
-PLATFORM_MODULE = "cluster/runtime/platform.py"
+PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # These files only report whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/doctor.py")
 
@@ -32,7 +32,7 @@ _LINUX_ONLY_ADDRESS = re.compile(r"\x00[a-z]{2}|127\.0\.0\.([2-9]|1\d)")
 def platform_dependencies(source: Source) -> list[Finding]:
     """Find platform-dependent expressions, including those in Python code that is embedded as a string."""
     return [
-        Finding(source.path, getattr(node, "lineno", 0), f"{what} depends on the platform: use {PLATFORM_MODULE}")
+        Finding(source.path, getattr(node, "lineno", 0), f"{what} depends on the platform: use {PLATFORM_PACKAGE}")
         for node in source.nodes
         if isinstance(node, _RELEVANT_NODES)
         for what in _dependencies(node, source.path)

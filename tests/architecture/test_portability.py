@@ -1,4 +1,4 @@
-"""Only `cluster/runtime/platform.py` depends on the platform, and the check catches each kind of dependency."""
+"""Only `cluster/runtime/platform/` depends on the platform, and the check catches each kind of dependency."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.architecture.portability import PLATFORM_MODULE, platform_dependencies
+from tests.architecture.portability import PLATFORM_PACKAGE, platform_dependencies
 from tests.architecture.source import CHECKOUT, PRODUCT, Source, report, sources
 
 PLANTED = [
@@ -16,7 +16,7 @@ PLANTED = [
     "from sys import platform",
     "if platform.system() == 'Darwin': pass",
     "if os.name == 'posix': pass",
-    "from cluster.runtime.platform import IS_LINUX",
+    "from cluster.runtime.platform.system import IS_LINUX",
     "socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)",
     "from socket import SO_PEERCRED",
     "connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)",
@@ -37,7 +37,7 @@ PLANTED = [
 PORTABLE = [
     "os.fsync(fd)",
     "connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)",
-    "from cluster.runtime.platform import sync_data",
+    "from cluster.runtime.platform.files import sync_data",
     "version = platform.python_version()",
     "path = '/processes'",
     "fields = text.split('\\0')",
@@ -45,11 +45,11 @@ PORTABLE = [
 ]
 
 
-def test_only_the_platform_module_depends_on_the_platform() -> None:
-    product = sources(*PRODUCT, "faultline_start.py")
-    findings = [
-        finding for source in product if source.path != PLATFORM_MODULE for finding in platform_dependencies(source)
+def test_only_the_platform_package_depends_on_the_platform() -> None:
+    portable = [
+        source for source in sources(*PRODUCT, "faultline_start.py") if not source.path.startswith(PLATFORM_PACKAGE)
     ]
+    findings = [finding for source in portable for finding in platform_dependencies(source)]
     assert not findings, report(findings)
 
 
@@ -66,9 +66,9 @@ def test_portable_code_is_accepted(code: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_only_the_platform_module_fails_type_checking_for_macos(tmp_path: Path) -> None:
+def test_only_the_platform_package_fails_type_checking_for_macos(tmp_path: Path) -> None:
     """Check the same rule independently of our list of names: typeshed knows which names exist on macOS."""
     command = [sys.executable, "-m", "mypy", "--platform=darwin", f"--cache-dir={tmp_path}", *PRODUCT]
     done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False)
     files = {line.partition(":")[0] for line in done.stdout.splitlines() if ": error:" in line}
-    assert files == {PLATFORM_MODULE}, done.stdout + done.stderr
+    assert {f"{Path(file).parent}/" for file in files} == {PLATFORM_PACKAGE}, done.stdout + done.stderr

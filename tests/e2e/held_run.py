@@ -16,7 +16,7 @@ import msgspec
 from cluster.core.errors import InvariantViolation
 from cluster.node import process
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tui.cli import headless
 from tui.cli import run as command_line
 from tui.cli.script_player import Steps, run_script

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from cluster.session.journal import MAGIC, Journal
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.specs import LabSpec
 from scenarios.catalog import load_incident
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.cluster.supervisor.labs import Labs

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
 from tests.e2e.cli_process import sockets_of
 

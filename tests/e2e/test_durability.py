@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from cluster.session.live import LiveSession, LostSupervisor
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of
 

@@ -18,11 +18,11 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.runtime.platform import is_running
+from cluster.runtime.platform.processes import is_running
 from cluster.session.live import LiveSession
 from cluster.session.server_spec import build_server_spec
-from cluster.telemetry.control import OwnSpec
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
+from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import FAILED, FINISHED, RUNNING, STARTING
 from tests.cluster.router import tiny_server
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher

@@ -18,7 +18,7 @@ from cluster.session import recording_format
 from cluster.session.playback import Recording
 from cluster.sim import repro
 from cluster.storage import snapshot_files, wal
-from scenarios.drill import history
+from scenarios.drill import saved_drill
 from scenarios.records import version as run_version
 from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, unpacked
@@ -57,9 +57,9 @@ def test_newer_repro_is_rejected(command: tuple[str, ...], tmp_path: Path, capsy
 def test_newer_drill_is_rejected(options: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The version is checked first, because the other fields may have changed."""
     file = tmp_path / "future.json"
-    file.write_text(f'{{"format": {history.FORMAT + 1}, "shifts": []}}')
+    file.write_text(f'{{"format": {saved_drill.FORMAT + 1}, "shifts": []}}')
     assert run(["drills", str(file), *options]) == 2
-    assert str(file) in assert_rejected(capsys, history.FORMAT)
+    assert str(file) in assert_rejected(capsys, saved_drill.FORMAT)
 
 
 @pytest.mark.parametrize("command", ["verify", "replay"])

@@ -11,7 +11,7 @@ import pytest
 
 from scenarios.catalog import load_incident, load_specs
 from scenarios.original_reports import load_report_rows
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 ROWS = {row.slug: row for row in load_report_rows()}
 each_card = pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)

@@ -16,13 +16,13 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.batch_result import SERVED_MIN
 from scenarios.drill.ground_truth import matches_detail
 from scenarios.drill.observer import observe_run
-from scenarios.drill.scoring import SERVED_MIN
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.expectations import check_case, compare_pair
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify

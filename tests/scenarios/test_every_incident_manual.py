@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 
 from scenarios.catalog import load_specs
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import condition_holds
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from scenarios.watch.request import RunOptions

@@ -7,10 +7,12 @@ from collections.abc import AsyncIterator, Callable, Iterable
 
 from cluster.commands import parse
 from cluster.core.errors import UsageError
-from cluster.telemetry.chapters import Position, SearchMatches, build_outline
+from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.view import EMPTY, ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.outline import Position, SearchMatches
+from cluster.telemetry.view import EMPTY, ClusterView
 
 
 class FakeSession:

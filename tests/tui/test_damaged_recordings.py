@@ -17,9 +17,10 @@ from cluster.session.recording import Recording
 from cluster.session.recording_format import MAGIC
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.control import EventBatch, HistoryLine
+from cluster.telemetry.control import EventBatch
 from cluster.telemetry.events import Event, Heartbeat, NodeState, PeerProgress, RumourLearned
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, state, up
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_all_panes

@@ -19,7 +19,8 @@ from cluster.session.playback import Playback
 from cluster.session.recording import Recording
 from cluster.session.recording_format import MAGIC, with_checksum
 from cluster.telemetry import events as e
-from cluster.telemetry.control import EventBatch, History, HistoryLine
+from cluster.telemetry.control import EventBatch, History
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import tuned
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback
 from tui.cli import run

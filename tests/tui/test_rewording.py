@@ -20,8 +20,8 @@ from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
 from tests.tui.builders import MODES
+from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.values import counter_mark, value_mark
-from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 

@@ -15,8 +15,9 @@ from cluster.commands import display_command, verb_at
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
+from cluster.telemetry.log_lines import display_end_reason
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
+from cluster.telemetry.view import ClusterView, PastFault
 from tui.cli import own_plain_text
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_screen_reader, situation_key
 from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop

@@ -26,7 +26,8 @@ from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.check.workloads.result import Verdict
 from cluster.core.errors import UsageError
-from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, source_name, translate_errors
+from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
+from cluster.session.history_input import source_name
 from cluster.text.plaintext import mask_controls
 from tui.cli.check_progress import ProgressPrinter
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error

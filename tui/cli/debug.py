@@ -20,7 +20,7 @@ from cluster.commands.tuning import TuningChange
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
-from cluster.telemetry.control import SEED_MAX, LabSpec
+from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script, starts_with
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug_live import run_live_commands

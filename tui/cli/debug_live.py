@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from cluster.causes.debugger import Answer, WriteFile
 from cluster.core.types import Micros
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
 

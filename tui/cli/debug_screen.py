@@ -14,8 +14,8 @@ from tui.cli.share_options import mirror_modes
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
     from cluster.core.types import Micros
-    from cluster.telemetry.control import LabSpec
     from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.specs import LabSpec
     from tui.modes.debugger.state import RunSource
     from tui.modes.debugger.target import DebugTarget
     from tui.web.settings import ShareSettings

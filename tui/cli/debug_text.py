@@ -20,7 +20,8 @@ from typing import Protocol
 
 import msgspec
 
-from cluster.causes.debugger import Answer, NotReached, ViolationEvidence
+from cluster.causes.debuggable_run import ViolationEvidence
+from cluster.causes.debugger import Answer, NotReached
 from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError

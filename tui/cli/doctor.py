@@ -24,7 +24,8 @@ from cluster import __version__
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES
 from cluster.runtime import extras, native
-from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
+from cluster.runtime.platform.files import sync_to_device
+from cluster.runtime.platform.system import IS_LINUX, IS_MACOS, describe_system
 from scenarios.run.time_scale import measure_wakeup_latency_ms, scale_for_latency
 from tui.cli.exits import ENVIRONMENT, GOOD
 from tui.cli.launcher_name import with_launcher_name

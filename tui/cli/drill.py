@@ -22,7 +22,7 @@ from scenarios.run.time_scale import measure_scale
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.drill_full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill_output import ResultSink, is_background_job, stdout_on_terminal
-from tui.cli.drill_text_mode import run_text_drill as _run_text_drill
+from tui.cli.drill_text_mode import run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident_options import (
     OPTIONAL_SLUG_ARGUMENT,
@@ -295,7 +295,7 @@ def _run_solo_drill_and_report(
                 interrupted = run_full_screen_drill(options)
             else:
                 interrupted = False
-                _run_text_drill(options, plan, actions, interactive=interactive)
+                run_text_drill(options, plan, actions, interactive=interactive)
     finally:  # a drill that was scored is reported even if saving it failed
         _print_last_result(sink, as_json=as_json, interactive=interactive)
     return _conclude(sink, interrupted=interrupted, as_json=as_json)

@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterable
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.runtime.platform import controlling_terminal
+from cluster.runtime.platform.processes import controlling_terminal
 from cluster.text.plaintext import mask_controls
 from scenarios.catalog import command_argument, load_incident, load_specs, pack_directory
 from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills

@@ -22,8 +22,8 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Event
+from cluster.telemetry.specs import LabSpec
 from cluster.text.plaintext import mask_controls
 from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error

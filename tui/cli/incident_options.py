@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
-    from scenarios.verdict.report import PairResult
+    from scenarios.verdict.expectations import PairResult
 
 _EXIT_CODE_BY_VERDICT = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
 F = TypeVar("F", bound=Callable[..., Any])
@@ -117,7 +117,7 @@ def ensure_runs_dir(requested: str) -> Path:
 
 def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
-    from scenarios.run.servers import check_urls
+    from scenarios.run.backend_overrides import check_urls
 
     urls_by_name: dict[str, tuple[str, ...]] = {}
     for text in option_values:

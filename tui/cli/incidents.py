@@ -18,7 +18,7 @@ def command(runs: str, as_json: bool) -> int:
     The exit code is 2 if an incident spec is invalid.
     """
     from scenarios.catalog import errors_of_unlisted, list_entries, scan_specs
-    from scenarios.verdict.report import format_incident_list, incident_list_to_json
+    from scenarios.verdict.incident_list import format_incident_list, incident_list_to_json
     from scenarios.verdict.verdicts import last_runs
 
     catalog = scan_specs()

@@ -11,7 +11,7 @@ import os
 import select
 from collections.abc import Callable
 
-from cluster.runtime.platform import try_add_reader
+from cluster.runtime.platform.files import try_add_reader
 
 LINE_BYTES_MAX = 4_096
 _POLL_INTERVAL_S = 0.02

@@ -20,8 +20,8 @@ from msgspec.structs import replace
 from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from tui.cli.dashboard import THREAD_SWITCH_INTERVAL_S, build_app, print_notice, require_terminal, run_app

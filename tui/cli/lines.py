@@ -21,10 +21,10 @@ from cluster.commands.completion import verbs_of
 from cluster.commands.words import ParseError
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli import own_plain_text

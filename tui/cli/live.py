@@ -10,12 +10,13 @@ import click
 
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
-from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tuning import TuningChange
 from cluster.commands.verbs import VERBS
 from cluster.commands.verbs.scripting import NODE_STATES
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
-from cluster.telemetry.control import SEED_MAX, LabSpec
+from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.damaged_log import describe_log_damage

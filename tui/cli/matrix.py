@@ -56,11 +56,11 @@ def command(
     seed. For some incidents, it also runs every combination of values for two related settings.
     """
     from scenarios.catalog import load_incident
-    from scenarios.drill.log import SERVED_MIN
+    from scenarios.drill.batch_result import SERVED_MIN
     from scenarios.records.outcome import variant_name
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.spec.model import resolve_settings
+    from scenarios.spec.settings import resolve_settings
     from scenarios.verdict.drill_warnings import served_warning
     from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
 
@@ -109,7 +109,7 @@ def _measure_mitigations(
 ) -> Effects:
     """Collect the effect of each mitigation, and search for the minimal fix."""
     from scenarios.drill import effects as e
-    from scenarios.drill.plan import are_compatible
+    from scenarios.drill.releases import are_compatible
     from scenarios.verdict.matrix import name_of_run, plan_runs
 
     changes = {name_of_run(settings): settings for settings in plan_runs(spec)}

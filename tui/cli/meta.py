@@ -27,7 +27,7 @@ from tui.cli.run_in_series import run_autoscaled, run_one
 from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
-    from scenarios.verdict.report import CaseResult
+    from scenarios.verdict.expectations import CaseResult
 
 
 @click.command("meta", epilog=SLUG_HELP)
@@ -44,8 +44,9 @@ def command(
     from scenarios.catalog import load_incident
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.spec.model import resolve_settings
-    from scenarios.verdict.report import check_case, format_cases
+    from scenarios.spec.settings import resolve_settings
+    from scenarios.verdict.expectations import check_case
+    from scenarios.verdict.run_summary import format_cases
 
     incident = load_incident(slug)
     if not incident.workload_module.METAMORPHIC:

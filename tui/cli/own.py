@@ -14,7 +14,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.maelstrom.topology import TOPOLOGIES
 from cluster.maelstrom.workloads import WORKLOADS
-from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
+from cluster.telemetry.specs import SEED_MAX, LabSpec, OwnSpec
 from cluster.text.input_files import read_script
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error

@@ -13,12 +13,12 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession, LostSupervisor
-from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.telemetry.events import Event
 from cluster.telemetry.own_report import build_own_document, derive_own_verdict
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict
+from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.traffic import DELIVERED, FAILED, FINISHED, RUNNING, STARTING, MessagesLogged, StderrLogged
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error

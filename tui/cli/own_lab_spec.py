@@ -16,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.servers.loading import is_server_file
 from cluster.supervisor.own.options import parse_clients, parse_leader, parse_nodes, resolve_command, user_python_path
-from cluster.telemetry.control import LabSpec, OwnSpec
+from cluster.telemetry.specs import LabSpec, OwnSpec
 from tui.cli import own_options
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND

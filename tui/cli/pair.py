@@ -45,7 +45,8 @@ def command(
     from scenarios.catalog import load_incident
     from scenarios.records.outcome import variant_name
     from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.verdict.report import compare_pair, format_pair
+    from scenarios.verdict.expectations import compare_pair
+    from scenarios.verdict.run_summary import format_pair
     from tui.modes.incidents.panes.differences import render_plain_text
 
     incident = load_incident(slug)
@@ -90,7 +91,7 @@ def command(
 
 def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> None:
     """Print the mistakes in the spec's `[drill]` table that the records of the two runs reveal."""
-    from scenarios.drill.log import SERVED_MIN
+    from scenarios.drill.batch_result import SERVED_MIN
     from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
 
     if "ERROR" in (broken.verdict, fixed.verdict):

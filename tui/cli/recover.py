@@ -41,7 +41,7 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     """
     from cluster.node.disaster_recovery import recover
     from cluster.supervisor.data_dir import write_membership
-    from cluster.telemetry.control import LabSpec
+    from cluster.telemetry.specs import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")
     result = recover(directory, target, nodes, damaged=damaged)

@@ -20,11 +20,12 @@ import msgspec
 
 from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.verdict.report import compare_pair
+from scenarios.verdict.expectations import compare_pair
 from scenarios.verdict.verdicts import last_good_pair
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.view import IncidentView
 
 LONG_WAIT_S = 10.0  # the report suggests how to fill a wait that is longer than this
 

@@ -15,8 +15,8 @@ from cluster.session.recording_format import MARK
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 

@@ -64,8 +64,8 @@ def command(
     from scenarios.records.outcome import outcome_without_run, variant_name
     from scenarios.run.runner import RunOptions, run
     from scenarios.spec.backends import needed_backends
-    from scenarios.spec.model import resolve_settings
-    from scenarios.verdict.report import format_run
+    from scenarios.spec.settings import resolve_settings
+    from scenarios.verdict.run_summary import format_run
 
     _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)
     incident = load_incident(slug)

@@ -31,7 +31,7 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first
     """
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
-    from scenarios.spec.model import resolve_settings
+    from scenarios.spec.settings import resolve_settings
 
     try:
         return run(incident, options, runs_dir)

@@ -6,10 +6,11 @@ import asyncio
 from pathlib import Path
 
 from scenarios.watch.request import RunOptions
-from scenarios.watch.run_view import RunView, is_window_open
+from scenarios.watch.run_view import RunView
+from scenarios.watch.window import is_window_open
 from tui.cli.lines import print_line
 from tui.cli.watch_summary import summarize_session
-from tui.modes.incidents.panes.narrator import describe_progress
+from tui.modes.incidents.panes.progress_text import describe_progress
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.plain_text import spell_out_symbols

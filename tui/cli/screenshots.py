@@ -18,11 +18,11 @@ import click
 from cluster.commands.script import parse_script_lines
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.cli.exits import GOOD
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.tools.screenshots.catalog import (
     ANIMATION,

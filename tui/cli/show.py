@@ -15,7 +15,7 @@ from tui.cli.wrapping import wrap_report
 def command(slug: str, as_json: bool) -> int:
     """Describe an incident: its original report, settings, faults and symptoms."""
     from scenarios.catalog import find_entry
-    from scenarios.verdict.report import format_report_row, format_spec, report_row_to_json, spec_to_json
+    from scenarios.verdict.incident_description import format_report_row, format_spec, report_row_to_json, spec_to_json
 
     found = find_entry(slug)
     if found.error:

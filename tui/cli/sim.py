@@ -26,12 +26,15 @@ from cluster.commands.tuning import TuningChange
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
 from cluster.runtime import native
-from cluster.sim.script_run import encode_script, parse_simulated_script
+from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
+from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
 from cluster.sweep.options import build_template
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.sweep.report import build_report
 from cluster.sweep.repro_files import write_repros
-from cluster.sweep.seeds import Engine, SweepTotals, build_report, process_pool_engine, serial_engine, sweep
+from cluster.sweep.seeds import sweep
+from cluster.sweep.totals import SweepTotals
 from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error

@@ -27,7 +27,7 @@ def command(run_dir: Path, incident: str, as_json: bool) -> int:
     """
     from cluster.processes.rundir import absolute_path
     from scenarios.catalog import resolve_incident
-    from scenarios.verdict.report import format_run
+    from scenarios.verdict.run_summary import format_run
     from scenarios.verdict.verdicts import verify
 
     outcome = verify(absolute_path(run_dir), resolve_incident(incident) if incident else "")

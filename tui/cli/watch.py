@@ -13,8 +13,7 @@ from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES
+from tui.modes.incidents.state import SIDES, IncidentState
 from tui.state import UiState
 
 if TYPE_CHECKING:

@@ -12,12 +12,14 @@ from collections.abc import Mapping
 
 from scenarios.catalog import find_entry
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.verdict.report import compare_pair, format_pair, format_run
+from scenarios.verdict.expectations import compare_pair
+from scenarios.verdict.run_summary import format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
-from tui.modes.incidents.runs import STOPPED_EARLY_REASON, build_incident_details
-from tui.modes.incidents.view import SIDES
+from tui.modes.incidents.loading import build_incident_details
+from tui.modes.incidents.runs import STOPPED_EARLY_REASON
+from tui.modes.incidents.state import SIDES
 
 
 def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:

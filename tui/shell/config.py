@@ -20,7 +20,7 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from cluster.runtime.platform import clipboard_command
+from cluster.runtime.platform.clipboard import clipboard_command
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple, TypeVar, cast
 
 from cluster.session.protocol import Session
-from cluster.telemetry.chapters import Position
+from cluster.telemetry.outline import Position
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.dashboard import Dashboard

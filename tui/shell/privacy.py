@@ -6,7 +6,8 @@ import re
 
 from msgspec.structs import replace
 
-from cluster.telemetry.view import ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import ClusterView
 
 _DIRECTORY_PREFIX = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
 

@@ -20,7 +20,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.message import Message
 
-from cluster.telemetry.chapters import Position
+from cluster.telemetry.outline import Position
 from cluster.telemetry.view import ClusterView
 from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View

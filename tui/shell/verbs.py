@@ -18,14 +18,14 @@ def find_verb(text: str, dialect: Dialect) -> Verb | None:
     """
     if not dialect.is_own:
         return verb_at(text)
-    from cluster.commands.verbs import own
+    from cluster.commands.verbs import own, user_nodes
 
     try:
         command: object = parse(text, dialect)
     except UsageError:
         return own.BY_SPELLING.get(next(iter(text.lower().split()), ""))
-    if isinstance(command, own.Duplicate):
-        return own.DUPLICATE
-    if isinstance(command, own.Interception | own.Step | own.Finish):
+    if isinstance(command, user_nodes.Duplicate):
+        return user_nodes.DUPLICATE
+    if isinstance(command, user_nodes.Interception | user_nodes.Step | user_nodes.Finish):
         return own.BY_SPELLING[command.verb]
     return verb_at(text)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.runtime.platform import clipboard_environment
+from cluster.runtime.platform.clipboard import clipboard_environment
 from cluster.text.escaping import escape_controls
 from tui.widgets.drawing.spans import count
 

@@ -14,7 +14,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from cluster.core.types import Micros
-from cluster.telemetry.chapters import Outline, Position, SearchMatches
+from cluster.telemetry.outline import Outline, Position, SearchMatches
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style

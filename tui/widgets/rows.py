@@ -29,7 +29,6 @@ from textual.widget import Widget
 
 from tui.state import Row
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable, to_ascii
-from tui.widgets.borders import make_printable as make_printable  # MOVED
 from tui.widgets.selection import CellPosition, Selection
 from tui.widgets.themes import ThemeStyles
 

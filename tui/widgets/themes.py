@@ -24,8 +24,7 @@ from textual.theme import Theme
 from cluster.commands.normalization import match_name
 from cluster.core.errors import UsageError
 from tui.state import Row
-from tui.widgets.contrast import blend_to_contrast, with_contrast
-from tui.widgets.contrast import contrast_ratio as contrast_ratio  # MOVED
+from tui.widgets.contrast import blend_to_contrast, contrast_ratio, with_contrast
 
 # Okabe & Ito (2008), and the same hues darkened for a light background.
 SKY = "#56b4e9"

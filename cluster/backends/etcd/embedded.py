@@ -41,8 +41,8 @@ from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.profiles import build_lab_opened
-from cluster.telemetry.control import Hello, NodeSpec
+from cluster.supervisor.opened_event import build_lab_opened
+from cluster.telemetry.control import Hello
 from cluster.telemetry.events import (
     Event,
     FaultPlanApplied,
@@ -51,6 +51,7 @@ from cluster.telemetry.events import (
     RoleReported,
 )
 from cluster.telemetry.roster import build_roster
+from cluster.telemetry.specs import NodeSpec
 from cluster.workload.run_clock import to_run_time_us
 
 # Every backend module defines the following five constants (see `cluster.backends.group.Kind`).

@@ -35,7 +35,8 @@ from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import Froze
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate
-from cluster.telemetry.turns import RECORD, START, Turn
+from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.turns import Turn
 
 
 class _Suspicion(msgspec.Struct, frozen=True):

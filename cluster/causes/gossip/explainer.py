@@ -25,7 +25,8 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_invariants import GOSSIP_INVARIANTS
 from cluster.telemetry.gossip_trace import GossipUpdate
-from cluster.telemetry.turns import GOSSIP, TraceReport, Turn
+from cluster.telemetry.input_kinds import GOSSIP
+from cluster.telemetry.turns import TraceReport, Turn
 
 
 def _parse_rumour_pattern(line: WordReader, pattern: Pattern) -> Pattern:

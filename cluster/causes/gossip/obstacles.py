@@ -18,7 +18,8 @@ from cluster.causes.gossip.claims import GossipLost
 from cluster.causes.silence import classify_undelivered, faults_on, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
-from cluster.telemetry.turns import GOSSIP, SentMessage
+from cluster.telemetry.input_kinds import GOSSIP
+from cluster.telemetry.turns import SentMessage
 
 # Returns whether a node was informed at a step.
 IsInformed = Callable[[NodeId, int], bool]

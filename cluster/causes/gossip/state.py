@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from cluster.causes.gossip.claims import EndpointHeld
 from cluster.causes.gossip.updates import updates_since_snapshot
 from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import reports_of as reports_of  # MOVED
 from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import GossipUpdate

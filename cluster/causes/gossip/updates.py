@@ -20,7 +20,8 @@ from cluster.causes.turn_queries import reports_of, take_until_process_start
 from cluster.core.effects import Retune
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
-from cluster.telemetry.turns import RECORD, START, Turn
+from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.turns import Turn
 
 UpdateT = TypeVar("UpdateT", GossipUpdate, DetectorUpdate)
 

@@ -24,7 +24,8 @@ from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.gossip_invariants import DELETED_KEYS, MONOTONIC_VERSIONS
 from cluster.telemetry.gossip_trace import GossipUpdate
-from cluster.telemetry.turns import START, Turn
+from cluster.telemetry.input_kinds import START
+from cluster.telemetry.turns import Turn
 
 
 def explain_gossip_violation(trace: RunTrace, violation: ViolationQuery) -> list[Claim] | None:

@@ -16,7 +16,8 @@ from cluster.commands.words import split
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import GOSSIP, SentMessage, Turn, message_kind
+from cluster.telemetry.input_kinds import GOSSIP, message_kind
+from cluster.telemetry.turns import SentMessage, Turn
 
 _EXTERNAL_EVENTS = ("start", "crash", "pause", "fault")
 

@@ -35,11 +35,10 @@ from cluster.telemetry.events import (
     TelemetryLost,
 )
 from cluster.telemetry.field_changes import FieldTracker
+from cluster.telemetry.input_kinds import RECORD, START, input_kind, message_kind
 from cluster.telemetry.turn_reports import LossReport, TurnReport, decode_turn_reports
 from cluster.telemetry.turns import (
     FIELDS,
-    RECORD,
-    START,
     ExternalEvent,
     GapCause,
     LostMessage,
@@ -47,8 +46,6 @@ from cluster.telemetry.turns import (
     SentMessage,
     TraceInterrupted,
     Turn,
-    input_kind,
-    message_kind,
 )
 
 # A `GapCause` marks the start of a gap in a node's trace, because its reports were dropped or tracing was off.

@@ -22,7 +22,7 @@ from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.ready import Tick
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry import turns
+from cluster.telemetry import input_kinds, turns
 from cluster.telemetry.events import (
     CheckStatusChanged,
     FaultBegan,
@@ -50,12 +50,12 @@ FREQUENT_WINDOW_US: Final[Micros] = 3 * SECOND
 
 # Kinds that have a special meaning in a trace. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
-    turns.START,
-    turns.RECORD,
-    turns.WAKE,
-    turns.DISK,
-    turns.TIMER,
-    turns.REQUEST,
+    input_kinds.START,
+    input_kinds.RECORD,
+    input_kinds.WAKE,
+    input_kinds.DISK,
+    input_kinds.TIMER,
+    input_kinds.REQUEST,
     SEND_TURN_KIND,
     ROLE_TURN_KIND,
 )
@@ -232,7 +232,7 @@ class TraceBuilder:
         self._processes[event.node] = event.state
         if previous == "down":
             changed = self._build_role_changes(event.node, "follower", 0)
-            self._add_turn(event.at_us, event.node, turns.START, Tick(), changed=changed)
+            self._add_turn(event.at_us, event.node, input_kinds.START, Tick(), changed=changed)
         self._add_lab_event_step(event, previous)
 
     def _build_role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:

@@ -9,8 +9,6 @@ from __future__ import annotations
 import msgspec
 
 from cluster.causes.claims import Claim, Effects, MessageSummary, TimerInput
-from cluster.causes.raft.entry_claims import Quorum as Quorum  # MOVED
-from cluster.causes.raft.entry_claims import VoterSet as VoterSet  # MOVED
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import NodeId
 

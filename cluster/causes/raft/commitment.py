@@ -33,7 +33,8 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot
 from cluster.core.raft.ready import SnapshotInstalled
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import RECORD, START, Turn
+from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.turns import Turn
 
 
 def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:

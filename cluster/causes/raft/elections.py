@@ -28,7 +28,8 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import VoteHeard
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import DISK, PRE_VOTE_RESPONSE, TIMER, SentMessage, Turn
+from cluster.telemetry.input_kinds import DISK, PRE_VOTE_RESPONSE, TIMER
+from cluster.telemetry.turns import SentMessage, Turn
 
 
 def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:

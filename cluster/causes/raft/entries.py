@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.causes.raft.configurations import current_configuration as current_configuration  # MOVED
 from cluster.causes.raft.entry_claims import EntrySource
 from cluster.causes.raft.log_replay import EMPTY_LOG, LogReplay, LogState
 from cluster.causes.trace import RunTrace

@@ -29,7 +29,8 @@ from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, MESSAGE_FIELDS, SentMessage, TraceReport, Turn
+from cluster.telemetry.input_kinds import MESSAGE_FIELDS
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, SentMessage, TraceReport, Turn
 
 
 class RaftExplainer(Explainer):

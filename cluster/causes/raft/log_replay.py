@@ -20,7 +20,8 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries
 from cluster.core.raft.ready import MembershipChanged, SnapshotInstalled
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import RECORD, START, Turn
+from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.turns import Turn
 
 _TermRuns = tuple[tuple[int, int], ...]  # (first index, term), oldest first
 _LOG_FIELDS: Final = frozenset({"last_index", "last_term", "durable_index"})

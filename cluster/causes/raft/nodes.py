@@ -19,7 +19,8 @@ from cluster.causes.trace import RunTrace
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import REQUEST, ExternalEvent
+from cluster.telemetry.input_kinds import REQUEST
+from cluster.telemetry.turns import ExternalEvent
 from cluster.telemetry.violations import ViolationDetail
 
 

@@ -31,7 +31,8 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import RECORD, START, TIMER, SentMessage, Turn
+from cluster.telemetry.input_kinds import RECORD, START, TIMER
+from cluster.telemetry.turns import SentMessage, Turn
 
 
 def carried_entry_range(sent: SentMessage) -> tuple[int, int] | None:

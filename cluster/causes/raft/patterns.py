@@ -15,7 +15,7 @@ from cluster.causes.patterns import Pattern
 from cluster.causes.raft.observations import operation_of, requests_of
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
-from cluster.telemetry.turns import (
+from cluster.telemetry.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
     HEARTBEAT,
@@ -28,8 +28,8 @@ from cluster.telemetry.turns import (
     SNAPSHOT_RESPONSE,
     TIMEOUT_NOW,
     VOTE_RESPONSE,
-    Turn,
 )
+from cluster.telemetry.turns import Turn
 
 _OPERATIONS: Final[dict[str, type[Get | Put | Cas]]] = {"get": Get, "put": Put, "cas": Cas}
 

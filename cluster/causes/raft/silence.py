@@ -16,7 +16,8 @@ from cluster.causes.raft.observations import effects_of
 from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
-from cluster.telemetry.turns import GOSSIP, Turn
+from cluster.telemetry.input_kinds import GOSSIP
+from cluster.telemetry.turns import Turn
 
 # A shorter silence is not worth reporting.
 _SILENCE_MIN_US: Final[Micros] = 100 * MS

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
 KEYS_MAX = 256  # the newest keys; clients rotate their hot keys

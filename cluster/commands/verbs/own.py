@@ -7,23 +7,9 @@ from __future__ import annotations
 
 from cluster.commands.verbs import VERBS as LAB_VERBS
 from cluster.commands.verbs.network import REJECT
-from cluster.commands.verbs.user_nodes import ANY_TYPE as ANY_TYPE  # MOVED
-from cluster.commands.verbs.user_nodes import DUPLICATE as DUPLICATE  # MOVED
-from cluster.commands.verbs.user_nodes import OWN_VERBS as OWN_VERBS  # MOVED
-from cluster.commands.verbs.user_nodes import Break as Break  # MOVED
-from cluster.commands.verbs.user_nodes import ClearRules as ClearRules  # MOVED
-from cluster.commands.verbs.user_nodes import Delay as Delay  # MOVED
-from cluster.commands.verbs.user_nodes import Deliver as Deliver  # MOVED
-from cluster.commands.verbs.user_nodes import Drop as Drop  # MOVED
-from cluster.commands.verbs.user_nodes import Duplicate as Duplicate  # MOVED
-from cluster.commands.verbs.user_nodes import Edit as Edit  # MOVED
-from cluster.commands.verbs.user_nodes import Finish as Finish  # MOVED
-from cluster.commands.verbs.user_nodes import Hold as Hold  # MOVED
-from cluster.commands.verbs.user_nodes import Interception as Interception  # MOVED
-from cluster.commands.verbs.user_nodes import MessageCommand as MessageCommand  # MOVED
-from cluster.commands.verbs.user_nodes import Send as Send  # MOVED
-from cluster.commands.verbs.user_nodes import Step as Step  # MOVED
-from cluster.commands.verbs.user_nodes import is_message_id as is_message_id  # MOVED
+from cluster.commands.verbs.user_nodes import (
+    OWN_VERBS,
+)
 
 # The verbs that need the built-in nodes. A lab of user-supplied nodes rejects them.
 BUILT_IN_ONLY = frozenset(

@@ -9,7 +9,7 @@ import msgspec
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body, InvalidMessage, quote_value
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 
 class Operation(msgspec.Struct, gc=False):

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 
 class GrowOnlyCounter(Workload):

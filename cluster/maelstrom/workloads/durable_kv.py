@@ -17,7 +17,8 @@ from cluster.maelstrom.message import Body
 from cluster.maelstrom.outbox import Clock
 from cluster.maelstrom.workloads.base import Client, Operation, require_field
 from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
-from cluster.telemetry.control import SLOT_PREFIX, OwnSpec
+from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.specs import OwnSpec
 
 SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
 # An operation is a slot write with this probability, but there is at most one slot write per `_SLOT_INTERVAL_US`.

@@ -13,7 +13,7 @@ from typing import Any
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 _DEFAULT_KEY_COUNT = 4
 _DEFAULT_WRITES_PER_KEY = 128

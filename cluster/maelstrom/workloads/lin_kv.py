@@ -12,7 +12,7 @@ from typing import Any
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 _HOT_KEYS = 2
 _OPERATIONS_PER_KEY = 200

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body, InvalidMessage, quote_value
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 
 _DEFAULT_KEY_COUNT = 10
 _DEFAULT_WRITES_PER_KEY = 16

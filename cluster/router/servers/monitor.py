@@ -18,8 +18,8 @@ from cluster.router.servers.listeners import find_external_listener
 from cluster.router.servers.live_clock import LiveClock
 from cluster.router.servers.roles import RoleTracker
 from cluster.servers.model import LOOPBACK, Probe, Server
-from cluster.telemetry.control import OwnSpec
 from cluster.telemetry.events import NodeReady
+from cluster.telemetry.specs import OwnSpec
 
 ROLE_INTERVAL_S: Final = 0.25
 _READY_INTERVAL_S = 0.05

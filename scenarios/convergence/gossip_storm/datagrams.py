@@ -18,7 +18,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
-from cluster.runtime.platform import allow_datagram_size
+from cluster.runtime.platform.sockets import allow_datagram_size
 
 # Datagrams read per event loop iteration, so that client requests are not starved.
 READ_BATCH_MAX = 64

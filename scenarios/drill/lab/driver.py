@@ -24,8 +24,8 @@ from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.specs import LabSpec
 from scenarios.drill.action_records import ActionOutcome, last_action, last_diagnosis
 from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.batch_result import BatchResult

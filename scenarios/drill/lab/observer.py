@@ -17,7 +17,8 @@ from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
-from cluster.telemetry.view import ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import ClusterView
 from scenarios.drill.lab.alerts import entries_behind, recent_node_states
 from scenarios.drill.log_lines import Level, ObservedLine
 from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, ObservedProcess, Signal

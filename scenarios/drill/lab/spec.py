@@ -13,7 +13,8 @@ from scenarios.drill.lab.former_choices import build_former_diagnoses, list_form
 from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
 from scenarios.drill.lab.operations import build_operation_settings
 from scenarios.spec.diagnoses import Diagnosis
-from scenarios.spec.drill import Component, DetailQuestion, DrillSpec, ImpactUnit, ServiceOverview
+from scenarios.spec.drill import Component, DrillSpec, ImpactUnit, ServiceOverview
+from scenarios.spec.evidence import DetailQuestion
 from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo, VerdictRule
 from scenarios.spec.processes import ProcessSpec
 

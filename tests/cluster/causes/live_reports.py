@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.input_kinds import START
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, START, LostMessage, Turn
+from cluster.telemetry.turns import FIELDS, LostMessage, Turn
 
 START_US: Micros = 5_000_000
 

@@ -26,7 +26,8 @@ from cluster.core.effects import Order, Retune
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import Froze, Tick
 from cluster.sim.branch import Branch
-from cluster.telemetry.turns import FIELDS, MESSAGE_KINDS, RECORD, START, FieldChange, GapCause, TraceInterrupted, Turn
+from cluster.telemetry.input_kinds import MESSAGE_KINDS, RECORD, START
+from cluster.telemetry.turns import FIELDS, FieldChange, GapCause, TraceInterrupted, Turn
 from tests.cluster.causes.gossip_verifiers import check_suspicion_answer, is_infection
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configuration, require, truncation_of, verify

@@ -12,15 +12,8 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import (
-    APPEND,
-    GOSSIP,
-    PRE_VOTE,
-    PRE_VOTE_RESPONSE,
-    REQUEST_VOTE,
-    VOTE_RESPONSE,
-    ExternalEvent,
-)
+from cluster.telemetry.input_kinds import APPEND, GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, REQUEST_VOTE, VOTE_RESPONSE
+from cluster.telemetry.turns import ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
 

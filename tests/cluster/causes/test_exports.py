@@ -19,7 +19,8 @@ from cluster.causes.shiviz import PARSER_REGEX, export_shiviz
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
-from cluster.telemetry.turns import GOSSIP, ExternalEvent
+from cluster.telemetry.input_kinds import GOSSIP
+from cluster.telemetry.turns import ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
 TRACE, COURSE = traced_run(PARTITIONED)

@@ -20,8 +20,9 @@ from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FreezeChanged, ProcessChanged
+from cluster.telemetry.input_kinds import RECORD
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, decode_turn_reports, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, RECORD, GapCause, Turn
+from cluster.telemetry.turns import FIELDS, GapCause, Turn
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened

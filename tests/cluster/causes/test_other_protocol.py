@@ -22,7 +22,8 @@ from cluster.core.effects import FromPeer
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import Tick
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.turns import TIMER, ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
+from cluster.telemetry.input_kinds import TIMER
+from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
 
 
 class Token(msgspec.Struct, frozen=True):

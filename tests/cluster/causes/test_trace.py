@@ -10,18 +10,17 @@ import pytest
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.telemetry.turns import (
+from cluster.telemetry.input_kinds import (
     APPEND,
-    FIELDS,
     HEARTBEAT,
     HEARTBEAT_RESPONSE,
-    INITIAL_FIELD_VALUES,
     PRE_VOTE,
     REQUEST_VOTE,
     START,
     TIMER,
     VOTE_RESPONSE,
 )
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
 

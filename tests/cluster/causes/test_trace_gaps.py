@@ -14,9 +14,10 @@ from cluster.causes.trace import Gap
 from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CommandDone, ProcessChanged
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, RECORD, START, GapCause
+from cluster.telemetry.turns import FIELDS, GapCause
 from tests.cluster.causes.live_reports import START_US, events, note_of
 from tests.cluster.causes.runs import election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened

@@ -27,16 +27,8 @@ from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultEnded
-from cluster.telemetry.turns import (
-    FIELDS,
-    PRE_VOTE,
-    PRE_VOTE_RESPONSE,
-    REQUEST_VOTE,
-    TIMER,
-    VOTE_RESPONSE,
-    GapCause,
-    Turn,
-)
+from cluster.telemetry.input_kinds import PRE_VOTE, PRE_VOTE_RESPONSE, REQUEST_VOTE, TIMER, VOTE_RESPONSE
+from cluster.telemetry.turns import FIELDS, GapCause, Turn
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.check.availability import Outage, measure_availability
 from cluster.core.types import MS
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 
 
 def lines(text: str) -> list[HistoryLine]:

@@ -26,7 +26,7 @@ from cluster.check.history_checker import HistoryResult, check_history
 from cluster.check.linearizations import LinearizationGraph
 from cluster.check.look_ahead import LookAhead
 from cluster.check.operations import build_operations
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, random_history, small_histories
 from tests.cluster.check.objects import Record, Store

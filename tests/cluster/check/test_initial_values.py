@@ -14,7 +14,7 @@ from cluster.check.history_checker import HistoryResult, check_history
 from cluster.check.initial_values import UNSTATED
 from cluster.check.operations import build_operations
 from cluster.check.witness import build_witness
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store

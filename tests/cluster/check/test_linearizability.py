@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from cluster.check import register
 from cluster.check.linearizability import LiveChecker, check
 from cluster.core.errors import ProtocolError
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.histories import (
     CorrectRegisters,
     first_inexplicable,

@@ -10,7 +10,7 @@ from cluster.check import register
 from cluster.check.bounds import Bounds
 from cluster.check.linearizability import LiveChecker, check
 from cluster.core.types import SECOND
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
 from tests.marks import exhaustive_except
 

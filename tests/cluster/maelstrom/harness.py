@@ -11,7 +11,7 @@ from cluster.maelstrom import control
 from cluster.maelstrom.engine import Engine
 from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock
-from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.specs import OwnSpec
 from cluster.telemetry.traffic import MessagesLogged
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.commands.dialect import OWN_LAB
 from cluster.commands.grammar import parse
-from cluster.commands.verbs import own
+from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
 from cluster.maelstrom.control import BreakpointHit
@@ -108,7 +108,7 @@ def test_response_to_send_is_not_a_violation():
     assert not lab.problems
 
 
-@pytest.mark.parametrize("verb", [*own.OWN_VERBS, own.DUPLICATE], ids=lambda verb: verb.verb)
+@pytest.mark.parametrize("verb", [*user_nodes.OWN_VERBS, user_nodes.DUPLICATE], ids=lambda verb: verb.verb)
 def test_example_round_trips(verb):
     command = parse(verb.example, OWN_LAB)
     assert command.canonical() == verb.example

@@ -18,8 +18,9 @@ from cluster.faults.plan import FaultPlan
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.node import Node
-from cluster.telemetry.control import Batch, Hello, NodeOrder, NodeSpec, SetPlan
+from cluster.telemetry.control import Batch, Hello, NodeOrder, SetPlan
 from cluster.telemetry.events import NodeState, RoleReported
+from cluster.telemetry.specs import NodeSpec
 
 SECRET = b"a secret of this run"
 PATIENCE_S = 60.0  # reached only if the awaited event never occurs

@@ -16,8 +16,8 @@ from cluster.node.fault_shim import FaultShim
 from cluster.node.recorder import NodeTurnRecorder
 from cluster.node.transport import Transport
 from cluster.telemetry.gossip_trace import SNAPSHOT_ROUNDS
+from cluster.telemetry.input_kinds import RECORD
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
-from cluster.telemetry.turns import RECORD
 
 BEAT, ANSWER = AppendEntries(1, 0, 0, (), 0, 1), AppendEntriesResponse(1, True, 0, 0, 0, 1)
 

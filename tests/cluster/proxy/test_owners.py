@@ -12,7 +12,7 @@ import pytest
 
 from cluster.proxy import owners
 from cluster.proxy.owners import Outsider, find_owner
-from cluster.runtime.platform import supports_socket_lookup
+from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.proxy.network import process_group_holding
 
 pytestmark = pytest.mark.processes

@@ -18,7 +18,7 @@ from cluster.proxy.delay_queue import WAITING_BYTES_MAX
 from cluster.proxy.links import CLIENT
 from cluster.proxy.relay import reset_on_close
 from cluster.proxy.server_proxy import Refusal
-from cluster.runtime.platform import supports_socket_lookup
+from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.proxy.network import is_silent, process_group_holding, receive, running_network, send, until
 
 pytestmark = pytest.mark.processes

@@ -13,8 +13,8 @@ from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.events import AckedCounted
+from cluster.telemetry.history_line import SLOT_PREFIX
 
 FAULT_FREE = Setup(seed=0, nodes=3, steps=2_000, faults=(), calm=True, clients=3, think_us=2 * MS)
 FIRST_SLOT = f"{SLOT_PREFIX}c1/0"

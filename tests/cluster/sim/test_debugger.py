@@ -16,7 +16,7 @@ from cluster.sim.debugger import BRANCHES_MAX, Debugger
 from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.turns import DISK, REQUEST
+from cluster.telemetry.input_kinds import DISK, REQUEST
 from cluster.text.output_files import write_atomically
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except

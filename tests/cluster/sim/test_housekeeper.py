@@ -11,7 +11,7 @@ from cluster.sim.hot_keys import generation_of_key
 from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.history_line import SLOT_PREFIX
 from tests.marks import exhaustive_except
 
 LONG = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=2, think_us=200_000)

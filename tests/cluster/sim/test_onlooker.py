@@ -9,9 +9,9 @@ import pytest
 
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, LabClosed, LabOpened
 from cluster.telemetry.fold import fold
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.marks import exhaustive_except
 

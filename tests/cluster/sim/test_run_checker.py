@@ -8,7 +8,7 @@ from cluster.check import register
 from cluster.sim.run_checker import HOT_KEYS_KEPT, RunChecker, ViolationFound
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.histories import history
 
 # A history with an indeterminate write, and too much concurrency to track all linearizations under low limits.

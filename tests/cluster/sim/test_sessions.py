@@ -12,7 +12,7 @@ from cluster.core.kv.sessions import Sessions
 from cluster.core.types import Micros
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.marks import interpreted
 
 LOSSY = Setup(seed=0, steps=8_000, faults=("crash", "cut"))

@@ -13,7 +13,7 @@ import pytest
 
 from cluster.causes.claims import FaultStarted
 from cluster.causes.detector.claims import PhiReading, SuspicionStarted
-from cluster.causes.diagram import HELD
+from cluster.causes.diagram_rows import HELD
 from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatSpread
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy

@@ -10,17 +10,16 @@ import pytest
 from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Operation, Put, Reply, Scan, SessionOpened
 from cluster.core.types import KEY_BYTES_MAX, SECOND, Micros
 from cluster.telemetry.control import (
-    NOT_SWAPPED,
     AckedCountResult,
     ControlMessage,
     CountAcked,
     History,
-    HistoryLine,
     RunOnce,
     RunOnceResult,
     SetRate,
-    WorkloadSpec,
 )
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.specs import WorkloadSpec
 from cluster.workload import client as client_module
 from cluster.workload import kv_client as kv_module
 from cluster.workload.client import Client

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import SECOND
-from cluster.telemetry.control import SLOT_PREFIX
+from cluster.telemetry.history_line import SLOT_PREFIX
 from cluster.workload.operation_chooser import (
     HOT_KEY_COUNT,
     OPERATIONS_PER_KEY,

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_specs
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from tests.scenarios.chaos.case_runner import run_case, run_until_injected
 from tests.scenarios.chaos.cases import Case, sample_case
 from tests.scenarios.chaos.checks import find_problems

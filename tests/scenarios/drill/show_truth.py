@@ -18,7 +18,7 @@ from scenarios.drill.log_lines import ObservedLine
 from scenarios.drill.observer import observe_run
 from scenarios.drill.truth_resolver import TruthResolver
 from scenarios.records import Records
-from scenarios.spec.view import kind_of
+from scenarios.spec.sources import kind_of
 from scenarios.verdict.verdicts import compute_verdict
 
 

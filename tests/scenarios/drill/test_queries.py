@@ -18,7 +18,8 @@ from scenarios.drill.plan import plan_incident_drill
 from scenarios.drill.queries import format_changes
 from scenarios.drill.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
-from scenarios.spec.drill import Component, DetailQuestion, ServiceOverview
+from scenarios.spec.drill import Component, ServiceOverview
+from scenarios.spec.evidence import DetailQuestion
 from scenarios.spec.model import IncidentSpec
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.run_dirs import write_lines

@@ -15,7 +15,7 @@ from scenarios.drill.score import HINT_COST, Score
 from scenarios.drill.scoring import score_drill
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 
 DRILL = load_incident("stale-lock-holder").spec.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0

@@ -10,7 +10,8 @@ import pytest
 import scenarios
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.observer import RunObserver
-from scenarios.spec.model import IncidentSpec, SettingSpec, parse_spec
+from scenarios.spec.model import IncidentSpec, SettingSpec
+from scenarios.spec.parser import parse_spec
 from scenarios.watch.messages import RecordLines
 
 TEMPLATE_FILE = Path(scenarios.__file__).parent / "template" / "incident.toml"

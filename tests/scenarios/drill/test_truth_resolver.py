@@ -12,7 +12,8 @@ from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, InjectedF
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import EVIDENCE_MAX
 from scenarios.spec.alerts import Alert
-from scenarios.spec.drill import DetailQuestion, DrillSpec, EvidenceRule, ImpactUnit
+from scenarios.spec.drill import DrillSpec, ImpactUnit
+from scenarios.spec.evidence import DetailQuestion, EvidenceRule
 from scenarios.spec.faults import Fault
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import judged, run_dir

@@ -13,7 +13,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios import catalog
-from scenarios.drill.history import DAY_S, ClaimedCheckpoint, ResumeState, save
+from scenarios.drill.history import save
+from scenarios.drill.resumable import DAY_S, ClaimedCheckpoint, ResumeState
 from scenarios.drill.selection import pick_incident
 from scenarios.packs.code import import_pack_module
 from tests.scenarios.drill.test_history import drill

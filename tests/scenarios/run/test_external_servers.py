@@ -17,7 +17,7 @@ from scenarios.run.external_servers import (
 from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend
 from scenarios.spec.faults import Fault
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
 STALE = load_incident("stale-lock-holder").spec

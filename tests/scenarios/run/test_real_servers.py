@@ -18,7 +18,7 @@ from scenarios.records import Records
 from scenarios.run.external_servers import check_external_servers
 from scenarios.run.runner import run
 from scenarios.spec.backends import needed_backends
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.watch.request import RunOptions
 from tests.cluster.backends.etcd.guarded import ENCODED, PASSWORD, USER, guard_server
 from tests.cluster.backends.etcd.real import DEFAULT_TIMERS, ETCD, etcd_running

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.questions import Answer, build_questions
 
 

@@ -9,11 +9,11 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_specs
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
 from scenarios.spec.sources import evaluate_test, field, parse_source
+from scenarios.spec.view import Column
 from scenarios.spec.view_matching import meets_conditions, parse_show
-from scenarios.spec.view_tables import Column
 
 ROOT = Path(scenarios.__file__).parent
 TEXT = (ROOT / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")

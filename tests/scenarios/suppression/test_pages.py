@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 
 from scenarios.suppression.bloom_skips_urls.pages import PRELOADED_PAGES, build_hubs, page_url
-from tui.modes.incidents.panes.run_panel import NAME_WIDTH_MAX
+from tui.modes.incidents.panes.run_table import NAME_WIDTH_MAX
 
 
 def test_every_new_page_is_linked_and_neighbours_share_links() -> None:

@@ -10,7 +10,7 @@ import scenarios
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.records.outcome import Outcome, Violations
-from scenarios.spec.incident import IncidentSpec
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
 from scenarios.verdict.matrix import Row, build_row, build_table, format_matrix, name_of_run, plan_runs
 

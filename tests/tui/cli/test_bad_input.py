@@ -16,8 +16,8 @@ from msgspec.structs import replace
 from cluster.session.recording_format import MAGIC
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load_incident
+from scenarios.drill.log import Remark
 from scenarios.drill.postmortem import render_postmortem
-from scenarios.drill.scoring import Remark
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.test_history import drill
 from tui.cli import faultline, run
@@ -122,7 +122,7 @@ def test_oversized_drill_script_exits_2(tmp_path, capsys, script):
 
 @pytest.mark.parametrize(("script", "warned"), [("", True), ("# comment\n\n", True), ("at 1 take", False)])
 def test_empty_drill_script_gives_a_warning(tmp_path, capsys, monkeypatch, script, warned):
-    monkeypatch.setattr("tui.cli.drill._run_text_drill", lambda *args, **options: GOOD)
+    monkeypatch.setattr("tui.cli.drill.run_text_drill", lambda *args, **options: GOOD)
     (tmp_path / "script.txt").write_text(script)
     assert run(["drill", "stale-lock-holder", "--script", str(tmp_path / "script.txt")]) == UNKNOWN  # nothing ran
     assert ("script.txt: the drill script has no commands" in capsys.readouterr().err) is warned

@@ -10,8 +10,8 @@ import pytest
 
 from cluster.check.reporting import registers
 from cluster.session.journal import HistoryFile, Journal
-from cluster.telemetry.control import RESET, HistoryLine
 from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.history_line import RESET, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
 from tests.marks import exhaustive_except

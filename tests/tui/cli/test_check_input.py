@@ -105,7 +105,7 @@ def test_record_length_limit(form):
 
 
 def test_records_are_read_across_the_decoder_window(monkeypatch):
-    monkeypatch.setattr("cluster.check.formats.jsonl.HISTORY_RECORD_CHARS_MAX", 150)
+    monkeypatch.setattr("cluster.check.formats.json_decoder.HISTORY_RECORD_CHARS_MAX", 150)
     records = [one for value in range(100) for one in operation(1, "write", "x" * (value % 40))]
     for text in (json.dumps(records), json.dumps(records, indent=1)):
         assert [entry.value for entry in read(text)] == [one["value"] for one in records]

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from cluster.session.journal import Journal
-from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
 from tests.tui.cli.test_check import GOOD, check
 from tui.cli import run

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from cluster.commands.script import parse_script_lines
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import AckedCounted, CommandDone, LabClosed
+from cluster.telemetry.specs import LabSpec
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession
 from tui.cli import headless

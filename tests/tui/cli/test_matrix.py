@@ -13,7 +13,7 @@ from scenarios.catalog import Incident
 from scenarios.drill.effects import read
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.run.runner import RunOptions
-from scenarios.spec.model import resolve_settings
+from scenarios.spec.settings import resolve_settings
 from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run

@@ -12,7 +12,7 @@ from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
 from cluster.supervisor.data_dir import apply_stored_membership
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tui.cli import run
 
 

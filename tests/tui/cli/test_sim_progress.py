@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.runtime import native
-from cluster.sweep.seeds import SweepTotals
+from cluster.sweep.totals import SweepTotals
 from tui.cli import sim
 
 

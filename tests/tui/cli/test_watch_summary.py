@@ -16,7 +16,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import STOPPED_EARLY_REASON
-from tui.modes.incidents.view import SIDES
+from tui.modes.incidents.state import SIDES
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs

@@ -20,8 +20,9 @@ from scenarios.watch.description import load_updates
 from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.runs import build_catalog_entry, build_incident_details
-from tui.modes.incidents.view import SIDES, IncidentView, with_differences
+from tui.modes.incidents.loading import build_catalog_entry, build_incident_details
+from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.view import IncidentView, with_differences
 
 FILE = Path(__file__).with_name("pair.runs")
 NO_RUNS = Path(__file__).with_name("no-runs")

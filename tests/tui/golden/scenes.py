@@ -16,7 +16,7 @@ from tests.tui.drill_views import MOMENTS, FakeDrill
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.own.sample_servers import split_brain
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.view import SIDES
+from tui.modes.incidents.state import SIDES
 from tui.state import UiState
 from tui.tools.screenshots.capture import Screenshot, capture_dashboard
 from tui.tools.screenshots.conditions import view_when

@@ -13,10 +13,10 @@ from msgspec.structs import replace
 from prometheus_client import generate_latest
 
 from scenarios.drill.actions import DrillAction, Verb, visible_processes
+from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import (
     ERRORS,
     LATENCY,

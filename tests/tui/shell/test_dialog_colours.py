@@ -9,7 +9,7 @@ from tests.marks import exhaustive_except
 from tests.tui.builders import MODES, ui_state
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
-from tui.widgets.themes import contrast_ratio
+from tui.widgets.contrast import contrast_ratio
 
 
 def contrasts(app: FaultlineApp) -> dict[str, float]:

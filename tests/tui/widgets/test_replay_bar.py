@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.telemetry.chapters import Chapter, LeaderSpan, Outline, Position, SearchMatches
+from cluster.telemetry.outline import Chapter, LeaderSpan, Outline, Position, SearchMatches
 from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of

@@ -82,7 +82,7 @@ class BlameWorker:
 
 def _run_blame_process() -> None:
     """Run the worker: read a setup from stdin and write the reply to stdout."""
-    from cluster.runtime.platform import die_with_parent  # only the worker needs it
+    from cluster.runtime.platform.processes import die_with_parent
 
     die_with_parent(int(sys.argv[1]))
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)

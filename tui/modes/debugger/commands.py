@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.causes import debug_commands
-from cluster.causes.explainer import ProtocolSet
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.pattern_parser import pattern_names
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import verb_at
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.causes.debug_commands import command_name
-from cluster.causes.diagram import FOLD, is_violation_row
+from cluster.causes.diagram_rows import FOLD, is_violation_row
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import format_selected_message

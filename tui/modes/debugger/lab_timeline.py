@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.claims import TraceIncomplete
 from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.diagram import DiagramRow, is_first_start
+from cluster.causes.diagram_rows import DiagramRow, is_first_start
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.reasons import Reason
@@ -26,8 +26,9 @@ from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
+from cluster.telemetry.input_kinds import RECORD, START
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
-from cluster.telemetry.turns import RECORD, START, GapCause
+from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram import FAULT, FOLD, DiagramRow
+from cluster.causes.diagram_rows import FAULT, FOLD, DiagramRow
 from tui.modes.debugger.panes import causality, selection
 from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.search import SearchController

@@ -19,8 +19,10 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from cluster.causes import debug_commands
-from cluster.causes.debugger import Answer, DebuggableRun, ReadOnlyDebugger
-from cluster.causes.diagram import HELD, Diagram, DiagramRow
+from cluster.causes.debuggable_run import DebuggableRun
+from cluster.causes.debugger import Answer, ReadOnlyDebugger
+from cluster.causes.diagram import Diagram
+from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.causes.diagram import FAULT, is_first_start
-from cluster.causes.explainer import ProtocolSet
+from cluster.causes.diagram_rows import FAULT, is_first_start
+from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.errors import UsageError
 from tui.modes.debugger import commands
 from tui.modes.debugger.panes import matches, selection

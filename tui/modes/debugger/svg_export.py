@@ -11,8 +11,9 @@ from typing import Final
 from rich.cells import cell_len
 from rich.style import Style
 
-from cluster.causes.diagram import build_rows, rows_between
+from cluster.causes.diagram import build_rows
 from cluster.causes.export import Export
+from cluster.causes.folding import rows_between
 from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace
 from cluster.text.escaping import escape_xml

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.causes.diagram import DiagramRow
+from cluster.causes.diagram_rows import DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace

@@ -11,7 +11,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.chapters import Position
+from cluster.telemetry.outline import Position
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, selected_older_batch
 from tui.modes.drill.panes.status import rows as status_rows

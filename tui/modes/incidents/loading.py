@@ -10,9 +10,10 @@ from scenarios.catalog import CatalogEntry as ListedIncident
 from scenarios.catalog import find_entry
 from scenarios.drill.effects import load_minimal_fix
 from scenarios.records import Records, RecordsDamaged
-from scenarios.spec.model import IncidentSpec, condition_holds
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.questions import build_questions
-from scenarios.verdict.report import report_row_sections, spec_sections
+from scenarios.spec.settings import condition_holds
+from scenarios.verdict.incident_description import report_row_sections, spec_sections
 from scenarios.verdict.verdicts import last_runs
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates

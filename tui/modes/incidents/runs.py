@@ -24,7 +24,8 @@ from cluster.core.errors import FaultlineError, UsageError
 from scenarios.catalog import find_entry
 from scenarios.records.outcome import variant_name
 from scenarios.run.time_scale import measure_scale, overload_warning, scale_notice
-from scenarios.spec.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import condition_holds, parse_setting, resolve_settings
 from scenarios.verdict.verdicts import estimate_duration_s
 from scenarios.watch.client import RunSession
 from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
@@ -32,8 +33,6 @@ from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.browser import IncidentBrowser
-from tui.modes.incidents.loading import build_catalog_entry as build_catalog_entry  # MOVED
-from tui.modes.incidents.loading import build_incident_details as build_incident_details  # MOVED
 from tui.modes.incidents.loading import typical_durations_s
 from tui.modes.incidents.next_run import (
     are_overrides_used_up,

@@ -15,8 +15,7 @@ from scenarios.watch.ratings import bad_in_both_runs
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import CatalogEntry, IncidentDetails, SettingInfo
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.state import BROKEN, FIXED
-from tui.modes.incidents.state import SIDES as SIDES  # MOVED
+from tui.modes.incidents.state import BROKEN, FIXED, SIDES
 from tui.state import ModeView
 
 RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle

@@ -21,9 +21,9 @@ from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.chapters import Position
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
+from cluster.telemetry.outline import Position
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command

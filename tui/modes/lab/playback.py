@@ -14,8 +14,9 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from cluster.telemetry.chapters import Position, SearchMatches
-from cluster.telemetry.view import ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.outline import Position, SearchMatches
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_lines import build_line_filter
 from tui.shell.store import Store
 from tui.state import StatusText

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cluster.commands.tuning import TUNABLE_FIELDS, TunableField, Tuning
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS, TunableField
+from cluster.commands.tuning import Tuning
 from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints

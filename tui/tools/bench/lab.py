@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 
 EventListener = Callable[[Event], None]

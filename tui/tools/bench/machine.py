@@ -8,7 +8,7 @@ import platform
 from typing import Any
 
 from cluster.runtime import native
-from cluster.runtime.platform import cpu_model, describe_system
+from cluster.runtime.platform.system import cpu_model, describe_system
 
 LIBRARIES = ("textual", "rich", "msgspec", "psutil", "uvloop")
 

@@ -23,9 +23,9 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.servers.model import LOOPBACK, Server
 from cluster.session.live import LiveSession
 from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.traffic import RUNNING
 from tui.tools.bench.baselines.etcd import run_put_load
 from tui.tools.bench.baselines.interface import LoadResult

@@ -15,8 +15,8 @@ from cluster.causes.diagram_rows import FAN, FAULT, FOLD, LOSS, MESSAGE
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e
+from cluster.telemetry.input_kinds import RECORD
 from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged, RunChecked
-from cluster.telemetry.turns import RECORD
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 
 

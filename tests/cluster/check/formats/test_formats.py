@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from cluster.check.formats import FORMATS, detect_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
-from cluster.telemetry.control import RESET, HistoryLine
+from cluster.telemetry.history_line import RESET, HistoryLine
 from tests.cluster.examples import scaled_examples
 
 # One history in three formats: p1 writes 1, the nemesis acts, p2 swaps 1 for 2, p1's read times out,

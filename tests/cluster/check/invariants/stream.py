@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.reasons import RoleReason
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (
     DigestReported,
     Event,
@@ -20,6 +19,7 @@ from cluster.telemetry.events import (
     TermRun,
     VoteReported,
 )
+from cluster.telemetry.history_line import HistoryLine
 
 
 def state(

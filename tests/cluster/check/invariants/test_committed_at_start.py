@@ -9,8 +9,8 @@ from cluster.check.invariants import Monitors
 from cluster.core.raft.membership import Membership
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, LabOpened, NodeReady, ProcessChanged
+from cluster.telemetry.history_line import HistoryLine
 
 THREE = Membership(("n1", "n2", "n3"))
 

@@ -9,8 +9,8 @@ from cluster.check.invariants.monitor import TERMS_MAX
 from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
-from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, ProcessChanged, TelemetryLost
+from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.invariants.stream import (
     commit,
     correct,

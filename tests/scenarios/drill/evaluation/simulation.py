@@ -30,7 +30,7 @@ from scenarios.drill.rubric import build_rubric
 from scenarios.drill.scoring import CURRENT_RULES_VERSION
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from tests.scenarios.drill.evaluation.strategies import PINNED_LINES_PER_FILE, Strategy, play
 from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 

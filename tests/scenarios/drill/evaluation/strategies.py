@@ -14,7 +14,7 @@ from contextlib import suppress
 from scenarios.drill.actions import LineId, visible_processes
 from scenarios.drill.effects import load_minimal_fix
 from scenarios.drill.lab.faults import NODES, pick_fault
-from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 
 Strategy = Callable[[Trainee], Awaitable[None]]

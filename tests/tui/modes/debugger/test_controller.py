@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE
+from cluster.causes.diagram_rows import FAULT, FOLD, LOSS, NOTE
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY

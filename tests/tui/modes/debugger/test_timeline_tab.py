@@ -25,8 +25,9 @@ from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.field_changes import read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
+from cluster.telemetry.input_kinds import RECORD
 from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, RECORD
+from cluster.telemetry.turns import FIELDS
 from tests.cluster.causes import live_reports
 from tests.cluster.causes.runs import traced_run
 from tests.cluster.telemetry.sample_events import fault

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.outline import SearchMatches
 from tests.tui.builders import MODES
 from tests.tui.fake_session import FakePlayback
 from tests.tui.modes.lab.test_controller import Bench

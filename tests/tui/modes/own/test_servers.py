@@ -7,8 +7,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from cluster.commands import parse
-from cluster.telemetry.chapters import Chapter, Outline, Position, build_outline
+from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import ProcessChanged, RoleReported
+from cluster.telemetry.outline import Chapter, Outline, Position
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab

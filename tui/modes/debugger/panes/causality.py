@@ -12,12 +12,13 @@ from collections.abc import Iterator
 from functools import lru_cache
 from itertools import islice
 
-from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
+from cluster.causes.diagram_rows import FAULT, FOLD, LOSS, NOTE, DiagramRow
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
 from cluster.core.raft.ready import Persisted
-from cluster.telemetry.turns import PRE_VOTE_RESPONSE, VOTE_RESPONSE, Turn
+from cluster.telemetry.input_kinds import PRE_VOTE_RESPONSE, VOTE_RESPONSE
+from cluster.telemetry.turns import Turn
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState

@@ -19,7 +19,7 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
+from cluster.causes.diagram_rows import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan

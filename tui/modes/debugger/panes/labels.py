@@ -13,13 +13,13 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from cluster.causes.descriptions import describe_effects
-from cluster.causes.diagram import DiagramRow, count_messages
-from cluster.causes.gossip.state import reports_of
+from cluster.causes.diagram_rows import DiagramRow, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.rendering import describe_leadership
 from cluster.causes.raft.observations import carried_entry_range, effects_of
 from cluster.causes.rendering import format_violation
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
 from cluster.causes.why import find_deciding_turn
 from cluster.commands import display_command
 from cluster.core.detect.events import VerdictChanged
@@ -29,8 +29,7 @@ from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Req
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.observed import ObservedMessage
-from cluster.telemetry.turns import (
+from cluster.telemetry.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
     GOSSIP,
@@ -39,10 +38,9 @@ from cluster.telemetry.turns import (
     PRE_VOTE,
     REQUEST_VOTE,
     SNAPSHOT,
-    ExternalEvent,
-    SentMessage,
-    Turn,
 )
+from cluster.telemetry.observed import ObservedMessage
+from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
 from tui.widgets.drawing.spans import count, duration, join_names
 
 # The short label for each kind of message.

@@ -19,12 +19,13 @@ from cluster.causes.descriptions import (
     describe_sent_messages,
     format_seconds,
 )
-from cluster.causes.diagram import FAULT, FOLD, count_messages
+from cluster.causes.diagram_rows import FAULT, FOLD, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
-from cluster.telemetry.turns import DISK, FIELDS, FieldChange, Turn, Value
+from cluster.telemetry.input_kinds import DISK
+from cluster.telemetry.turns import FIELDS, FieldChange, Turn, Value
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState

@@ -12,19 +12,19 @@ from functools import lru_cache
 from typing import Final
 
 from cluster.causes.descriptions import describe_effects, describe_input, describe_loss
-from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
-from cluster.causes.gossip.state import reports_of
+from cluster.causes.diagram_rows import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.descriptions import describe_membership_change
-from cluster.causes.raft.entries import current_configuration
 from cluster.causes.raft.observations import carried_entry_range
 from cluster.causes.raft.rendering import format_entry_range
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.turns import (
+from cluster.telemetry.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
     GOSSIP,
@@ -34,8 +34,8 @@ from cluster.telemetry.turns import (
     REQUEST_VOTE,
     VOTE_RESPONSE,
     WAKE,
-    SentMessage,
 )
+from cluster.telemetry.turns import SentMessage
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.panes.diagram import find_late_votes
 from tui.modes.debugger.view import DebugView

@@ -18,7 +18,7 @@ from operator import attrgetter
 import msgspec
 
 from cluster.causes.descriptions import describe_effects
-from cluster.causes.diagram import FOLD, ROW_SPAN_MAX_US, DiagramRow
+from cluster.causes.diagram_rows import FOLD, ROW_SPAN_MAX_US, DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.core.types import Micros
 from cluster.telemetry.turns import Turn

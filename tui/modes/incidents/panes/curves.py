@@ -11,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import accumulate, groupby
 
-from scenarios.spec.view import Curve, evaluate_test
+from scenarios.spec.sources import evaluate_test
+from scenarios.spec.view import Curve
 from scenarios.watch.run_view import RunView, Sample
 from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII

@@ -10,7 +10,7 @@ import re
 from difflib import SequenceMatcher
 from functools import lru_cache
 
-from scenarios.spec.view import parse_show
+from scenarios.spec.view_matching import parse_show
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import process_glyph

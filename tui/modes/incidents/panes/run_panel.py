@@ -11,7 +11,6 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import curves, editor_texts, node_grid, ring, strips, tiles
 from tui.modes.incidents.panes.run_status import describe_run_state, has_manual_actions
 from tui.modes.incidents.panes.run_table import COLUMN_GAP, columns_that_fit, render_table
-from tui.modes.incidents.panes.run_table import NAME_WIDTH_MAX as NAME_WIDTH_MAX  # MOVED
 from tui.modes.incidents.panes.servers import render_racks
 from tui.modes.incidents.panes.values import (
     counter_mark,

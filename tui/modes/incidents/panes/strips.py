@@ -15,7 +15,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.spec.view import Column, Strip, evaluate_test
+from scenarios.spec.sources import evaluate_test
+from scenarios.spec.view import Column, Strip
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import scrolling

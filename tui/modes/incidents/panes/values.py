@@ -11,7 +11,8 @@
 
 from __future__ import annotations
 
-from scenarios.spec.view import Column, parse_show
+from scenarios.spec.view import Column
+from scenarios.spec.view_matching import parse_show
 from scenarios.watch.cells import format_cell
 from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import COUNTER_ROW, CellRef, RunView

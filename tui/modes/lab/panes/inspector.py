@@ -14,8 +14,9 @@ import re
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Belief, NodeState
+from cluster.telemetry.log_lines import LogLine, display_tag
 from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
-from cluster.telemetry.view import ClusterView, LogLine, NodeView, display_tag
+from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import fault_remaining_us, has_quorum_contact, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES

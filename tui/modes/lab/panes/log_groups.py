@@ -19,7 +19,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.view import KEY_EVENT_KINDS, LogLine
+from cluster.telemetry.log_lines import KEY_EVENT_KINDS, LogLine
 from tui.widgets.drawing.spans import duration
 
 # A group closes after this long without a similar line.

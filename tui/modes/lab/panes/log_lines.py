@@ -10,7 +10,8 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from cluster.core.types import Micros
-from cluster.telemetry.view import ClusterView, LogLine, display_tag
+from cluster.telemetry.log_lines import LogLine, display_tag
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.state import GroupId, LabState
 from tui.state import UiState

@@ -12,8 +12,9 @@ from msgspec.structs import replace
 from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.quorum import current_leader, voters_of
-from cluster.telemetry.view import ClusterView, display_tag
+from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes import why

@@ -8,11 +8,12 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
-from cluster.telemetry.chapters import Outline, Position
 from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.outline import Outline, Position
 from cluster.telemetry.server_names import substitute_names
-from cluster.telemetry.view import ClusterView, LogLine
+from cluster.telemetry.view import ClusterView
 
 ServerNames = tuple[tuple[NodeId, str], ...]  # pairs of a node ID and its server's name
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.telemetry.chapters import Position
+from cluster.telemetry.outline import Position
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen

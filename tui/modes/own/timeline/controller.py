@@ -13,7 +13,7 @@ from functools import partial
 
 from cluster.causes.claims import Handled
 from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram import FAULT, HELD
+from cluster.causes.diagram_rows import FAULT, HELD
 from cluster.causes.own.claims import Origin
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage

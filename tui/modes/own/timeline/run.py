@@ -15,7 +15,7 @@ from contextlib import closing
 from msgspec.structs import replace
 
 from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
-from cluster.causes.diagram import HELD, DiagramRow
+from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import Role

@@ -8,7 +8,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram import HELD
+from cluster.causes.diagram_rows import HELD
 from cluster.session.playback import Playback
 from cluster.telemetry.events import Event, FreezeChanged
 from cluster.telemetry.traffic import InterceptionChanged, Intervened, MessagesLogged

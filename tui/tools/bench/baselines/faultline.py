@@ -17,8 +17,9 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.listener import set_nodelay
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.control import Batch, NodeSpec
+from cluster.telemetry.control import Batch
 from cluster.telemetry.events import RoleReported
+from cluster.telemetry.specs import NodeSpec
 from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_requests, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses

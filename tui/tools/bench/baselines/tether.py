@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import sys
 
-from cluster.runtime.platform import die_with_parent
+from cluster.runtime.platform.processes import die_with_parent
 
 
 def main() -> None:

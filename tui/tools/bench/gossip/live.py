@@ -14,8 +14,8 @@ from typing import Final
 from cluster.commands.quantities import write_percent
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.supervisor.profiles import policy_of
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Event, NodeState, RumourLearned
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.gossip.results import Case, CaseResult, Spread, summarize_case
 from tui.tools.bench.lab import BenchLab

@@ -28,7 +28,7 @@ from cluster.check.formats.entry import HistoryEntry
 from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
 from cluster.runtime import native
-from cluster.runtime.platform import max_rss_bytes
+from cluster.runtime.platform.processes import max_rss_bytes
 from cluster.text.input_limits import MIB
 from tui.tools.bench.histories import (
     APPEND_OPERATIONS,

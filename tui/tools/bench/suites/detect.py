@@ -15,11 +15,12 @@ import click
 import msgspec
 
 from cluster.commands.quantities import write_duration, write_percent
-from cluster.commands.tuning import TUNABLE_FIELDS, Tuning, TuningChange, with_tuning
+from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tuning import Tuning, TuningChange, with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.supervisor.profiles import PROFILES, policy_of
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from tui.option_types import DecimalNumber, Duration, TuningAssignment
 from tui.tools.bench.detect.plot import plot_tradeoff
 from tui.tools.bench.detect.sweep import SettingResult, fastest_without_false_positives, sweep_settings

@@ -19,9 +19,9 @@ import msgspec
 from cluster.core.types import MS, SECOND, Micros
 from cluster.node.process import loop_factory
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.lab import BenchLab
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table

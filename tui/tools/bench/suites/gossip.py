@@ -17,7 +17,7 @@ import msgspec
 from cluster.commands.quantities import write_percent
 from cluster.core.types import NODES_MAX
 from cluster.node.process import loop_factory
-from cluster.runtime.platform import max_rss_bytes
+from cluster.runtime.platform.processes import max_rss_bytes
 from tui.tools.bench.gossip.live import measure_live
 from tui.tools.bench.gossip.results import Case, CaseResult
 from tui.tools.bench.gossip.simulated import measure_simulated

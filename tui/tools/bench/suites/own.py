@@ -21,8 +21,8 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec, OwnSpec
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.specs import LabSpec, OwnSpec
 from cluster.telemetry.traffic import FINISHED, RUNNING, TrafficCounted
 from cluster.telemetry.view import ClusterView
 from tui.option_types import Duration

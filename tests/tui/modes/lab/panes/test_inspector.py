@@ -6,7 +6,8 @@ from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.view import ClusterView, LogLine
+from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import joined_text, line_with, lines, style_of

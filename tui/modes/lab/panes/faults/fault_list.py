@@ -5,7 +5,8 @@ from __future__ import annotations
 from cluster.commands import display_command
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
+from cluster.telemetry.log_lines import display_end_reason
+from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.connectivity import fault_remaining_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.commands import display_command
-from cluster.telemetry.view import ClusterView, display_tag
+from cluster.telemetry.log_lines import display_tag
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index

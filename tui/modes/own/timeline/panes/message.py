@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
-from cluster.causes.diagram import FAULT, FOLD
+from cluster.causes.diagram_rows import FAULT, FOLD
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.commands import display_command

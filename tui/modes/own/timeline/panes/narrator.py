@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.causes.descriptions import describe_turn
-from cluster.causes.diagram import FAULT, FOLD, HELD, NOTE, DiagramRow, is_violation_row
+from cluster.causes.diagram_rows import FAULT, FOLD, HELD, NOTE, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
 from tui.modes.debugger.panes import labels, selection

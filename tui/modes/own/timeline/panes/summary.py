@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.diagram import HELD
+from cluster.causes.diagram_rows import HELD
 from tui.modes.debugger.panes import lifelines, selection
 from tui.modes.debugger.panes.cluster_state import render_violation
 from tui.modes.debugger.view import DebugView
