@@ -22,6 +22,9 @@ from tests import tiers, workers
 hypothesis.settings.register_profile("faultline", deadline=None, print_blob=True)
 hypothesis.settings.load_profile("faultline")
 
+# With Python's default of 700 allocations, garbage collection takes a fifth of the CPU time of the dashboard tests.
+_GC_THRESHOLD = 50_000
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--exhaustive", action="store_true", help="also run the tests marked exhaustive")
@@ -41,12 +44,16 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Keep the garbage collector from scanning the imported modules and collected tests, which live until the end."""
+    """Keep the garbage collector from scanning the imported modules and collected tests, which live until the end.
+
+    Afterwards, make it run less often.
+    """
     gc.disable()
     try:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(_GC_THRESHOLD)
         gc.enable()
 
 

@@ -35,7 +35,7 @@ def test_shadowing_packages_earlier_on_the_path_are_ignored(tmp_path: Path) -> N
     done = start(tmp_path, CHECKOUT)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith("faultline, version ")
-    sweep = start(tmp_path, CHECKOUT, ask=("sim", "--seeds", "0..1", "--jobs", "2"))
+    sweep = start(tmp_path, CHECKOUT, ask=("sim", "--seeds", "0..1", "--steps", "2000", "--jobs", "2"))
     assert sweep.returncode == 0, sweep.stderr
 
 

@@ -129,11 +129,8 @@ def _silent(stage: ClusterSpec, plan: FaultPlan) -> Callable[[NodeId, NodeId], b
     """Return a predicate for whether `subject` is down, paused, muted or partitioned from `observer`."""
     sides = partition_sides(plan, names(stage.count))
     side = {node: number for number, members in enumerate(sides) for node in members}
-    muted = {
-        node
-        for node in names(stage.count)
-        if {link.target for link in plan.links if link.cut and link.source == node} >= {*names(stage.count)} - {node}
-    }
+    nodes, cut = names(stage.count), {(link.source, link.target) for link in plan.links if link.cut}
+    muted = {node for node in nodes if all((node, other) in cut for other in nodes if other != node)}
 
     def silent(observer: NodeId, subject: NodeId) -> bool:
         return subject in stage.dead or subject in stage.paused or side[observer] != side[subject] or subject in muted

@@ -18,9 +18,9 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     limits = gc.get_threshold()
     monkeypatch.setattr(idle_gc.gc, "collect", lambda: made.append("look"))
     monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.YOUNG_COLLECTIONS_UNTIL_DUE))
+    monkeypatch.setattr(idle_gc.gc, "freeze", lambda: None)  # undoing it would also unfreeze the collected tests
     yield made
     gc.set_threshold(*limits)
-    gc.unfreeze()
 
 
 def test_collection_waits_for_one_idle_second(looks: list[str]) -> None:

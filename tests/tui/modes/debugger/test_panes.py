@@ -269,16 +269,23 @@ def _names(view: DebugView, moment: DebuggerState) -> list[str]:
     return re.findall(r"n[0-9]+(?=[^0-9])", heading)
 
 
-@pytest.mark.parametrize("height", [4, 6, 12, 26])
-@pytest.mark.parametrize("place", [1, 6, 9])
-def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
+@cache
+def view_with_dropped_vote() -> DebugView:
+    """Return two branches, one of which drops the vote that wins the first election."""
     run = finished_debug_run(Setup(seed=4, calm=True, faults=(), steps=1_500))
     won = asyncio.run(run.run_command("to leader", 0))
     assert won is not None
     asyncio.run(run.run_command(f"drop m{won.message}", won.step))
+    return run.view
+
+
+@pytest.mark.parametrize("height", [4, 6, 12, 26])
+@pytest.mark.parametrize("place", [1, 6, 9])
+def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
+    view = view_with_dropped_vote()
     ui = ui_state(DebuggerState(row=place, is_comparing=True), screen="timeline")
-    left = lines(MODES.load_selector("diagram")(run.view, ui, 78, height))
-    right = lines(MODES.load_selector("other_branch")(run.view, ui, 78, height + 1))
+    left = lines(MODES.load_selector("diagram")(view, ui, 78, height))
+    right = lines(MODES.load_selector("other_branch")(view, ui, 78, height + 1))
     assert left[1][:6] == right[1][:6]
     assert any("▸" in row for row in right)
 
