@@ -147,6 +147,7 @@ def test_unreadable_script_is_rejected(cli: Cli, name: str, expected: str) -> No
     assert_rejected(cli(*LIVE, "--script", name), USAGE, name, expected)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_rejected_script_line_is_reported_and_the_run_continues(runtime: Path) -> None:
     done = faultline(runtime, *LIVE, "--script", "-", stdin=b"at 0 restart n1\nat 0 put a b\n")
@@ -247,13 +248,9 @@ def test_unwritable_path_is_reported(runtime: Path, arguments: list[str], expect
     assert no_run_dir_left(runtime)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    "where",
-    [
-        pytest.param({"XDG_RUNTIME_DIR": "/proc"}, marks=pytest.mark.exhaustive),
-        {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"},
-    ],
-    ids=["xdg", "tmpdir"],
+    "where", [{"XDG_RUNTIME_DIR": "/proc"}, {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"}], ids=["xdg", "tmpdir"]
 )
 def test_unusable_runtime_directory_is_skipped(runtime: Path, where: dict[str, str]) -> None:
     """Ignore the exit code: a run of 0.1 s may have too few operations to check."""
@@ -262,6 +259,7 @@ def test_unusable_runtime_directory_is_skipped(runtime: Path, where: dict[str, s
     assert re.search(r"exit +clean", done.stdout), done.stderr
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "1", "--for", "1s", "--record", "/dev/full")
@@ -270,6 +268,7 @@ def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
     assert "exit       clean" in done.stdout
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_node_reports_full_data_disk(runtime: Path, small_disk: SmallDisk) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--data", str(small_disk.path / "data"))
@@ -278,6 +277,7 @@ def test_node_reports_full_data_disk(runtime: Path, small_disk: SmallDisk) -> No
     assert no_run_dir_left(runtime)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 async def test_files_of_a_running_lab_cannot_be_reused(runtime: Path, labs: Labs) -> None:
     recording, data = runtime / "a.flt", runtime / "data"
@@ -314,7 +314,8 @@ def test_dashboard_without_terminal_is_rejected(runtime: Path, arguments: list[s
 # ---- output encodings -----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("encoding", exhaustive_except(["ascii", "latin-1"], ["ascii"]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("encoding", ["ascii", "latin-1"])
 def test_json_escapes_characters_missing_from_the_output_encoding(runtime: Path, encoding: str) -> None:
     plain, poor = (
         subprocess.run(

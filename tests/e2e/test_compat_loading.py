@@ -47,6 +47,7 @@ def test_old_name_loads_the_table(code, runtime, search_path, tmp_path):
     assert "cluster.compat.table" in read_imports(tmp_path)
 
 
+@pytest.mark.exhaustive
 def test_current_modules_do_not_load_the_table(runtime, search_path, tmp_path):
     """This also shows that no module imports an old name at its top level."""
     files = [

@@ -80,6 +80,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     assert "over 0" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTerminal, runtime: Path) -> None:
     recording = str(runtime / "traced.flt")
     t = terminal(120, 36)
@@ -227,6 +228,7 @@ def test_dumb_terminal_falls_back_to_line_mode(terminal: OpenTerminal, name: str
     assert "over 0" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_line_mode_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -> None:
     t = terminal(120, 24)
     t.type_line("set -m")

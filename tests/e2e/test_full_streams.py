@@ -117,13 +117,13 @@ def test_every_command_has_a_case() -> None:
     assert CASES.keys() == set(LazyCommandGroup.HELP)
 
 
-@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["check", "drill"]))
+@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["check"]))
 def test_full_stderr_does_not_change_the_exit_code(here: Path, name: str) -> None:
     code, output = run_with_full_stream(here, name, full="stderr")
     assert (code, bool(output)) == (CASES[name].code, CASES[name].has_output)
 
 
-@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["run", "drill"]))
+@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["run"]))
 def test_full_stdout_is_reported_with_the_original_exit_code(here: Path, name: str) -> None:
     case = CASES[name]
     code, output = run_with_full_stream(here, name, full="stdout")

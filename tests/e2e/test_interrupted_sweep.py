@@ -62,6 +62,7 @@ def _interrupted(runtime: Path, folder: Path, *arguments: str, failing: int = 0)
     return sweep.returncode, json.loads(out), err
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("jobs", exhaustive_except(["1", "2"], ["2"]))
 def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path, jobs: str) -> None:
     code, report, err = _interrupted(runtime, tmp_path, "--jobs", jobs)

@@ -115,6 +115,7 @@ async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
     await _assert_unaffected(lab, memory, leader)
 
 
+@pytest.mark.exhaustive
 async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> None:
     """A restarted node rejoins while there are twice as many slow connections as a node allows."""
     lab = await labs.open()

@@ -12,6 +12,7 @@ from tests.e2e.cli_process import faultline
 pytestmark = [pytest.mark.processes]
 
 
+@pytest.mark.exhaustive
 def test_kept_lab_outlives_headless_run_and_is_stopped_by_name(runtime: Path) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--json", "--keep")
     assert done.returncode == 0, done.stderr

@@ -55,7 +55,10 @@ async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals
 
 @pytest.mark.parametrize(
     ("victim", "line"),
-    [("supervisor", "the supervisor terminated"), ("zygote", "the lab ended early: the zygote process exited")],
+    [
+        ("supervisor", "the supervisor terminated"),
+        pytest.param("zygote", "the lab ended early: the zygote process exited", marks=pytest.mark.exhaustive),
+    ],
 )
 async def test_cli_reports_which_process_died(victim: str, line: str) -> None:
     async with faulty_headless_run("--json") as run:

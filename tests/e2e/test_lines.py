@@ -11,6 +11,7 @@ from tests.e2e.cli_process import faultline
 pytestmark = pytest.mark.processes
 
 
+@pytest.mark.exhaustive
 def test_piped_script_is_run_and_checked(runtime: Path) -> None:
     done = faultline(
         runtime, "live", "--lines", "-n", "3", stdin=b"at 0.5 crash leader\nat 2 restart all\nat 3 get colour\n"

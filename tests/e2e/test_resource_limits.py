@@ -51,7 +51,7 @@ def last_line(
     [
         pytest.param(6, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
         pytest.param(7, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
-        (9, LAB, TOO_MANY_FILES),
+        pytest.param(9, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
         (24, LAB, "a lab of 3 nodes needs 30 open files per process, but the limit is 24: run ulimit -n 1024"),
         pytest.param(
             64,

@@ -68,6 +68,7 @@ async def held(runtime: Path) -> AsyncIterator[HeldRun]:
         process.communicate()
 
 
+@pytest.mark.exhaustive
 async def test_externally_killed_node_is_reported_without_failing_the_run(runtime: Path) -> None:
     async with held(runtime) as run:
         victim = find_running_leader(run.observer.view)

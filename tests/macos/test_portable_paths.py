@@ -27,6 +27,7 @@ TESTS = (
 )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.usefixtures("emulated")
 def test_unit_tests_pass_under_the_emulation(tmp_path):

@@ -35,6 +35,7 @@ EACH_CARD = [
 ]
 
 
+@pytest.mark.exhaustive
 async def test_lab_reports_the_end_of_a_pause_and_a_restart():
     async with cli_process.faulty_headless_run() as front:
         family = [front.pid, front.supervisor, front.zygote, *children_of(front.zygote)]

@@ -23,9 +23,10 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, state, up
+from tests.marks import exhaustive_except
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_all_panes
 
-FLIPS = 250
+each_flip_count = pytest.mark.parametrize("flips", exhaustive_except([50, 250], [50]))
 MEMORY_BYTES_MAX = 150 * 1024 * 1024
 
 
@@ -47,7 +48,8 @@ def trace() -> tuple[Event | HistoryLine, ...]:
     return tuple(records)
 
 
-def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLine, ...]) -> None:
+@each_flip_count
+def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLine, ...], flips: int) -> None:
     path = tmp_path / "whole.flt"
     journal = Journal(str(path), pytest.fail)
     for count, event in enumerate(trace):
@@ -57,20 +59,21 @@ def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLin
     journal.close()
     whole, rng = path.read_bytes(), random.Random(1)
     assert damage_note(path) == ""
-    for _ in range(FLIPS):
+    for _ in range(flips):
         at = rng.randrange(8 * len(MAGIC), 8 * len(whole))
         path.write_bytes(flip_bit(whole, at))
         assert re.search("damaged frames skipped: 1, the first at offset|playback stops there", damage_note(path)), at
 
 
+@each_flip_count
 def test_recording_without_checksums_renders_after_a_bit_flip(
-    tmp_path: Path, trace: tuple[Event | HistoryLine, ...]
+    tmp_path: Path, trace: tuple[Event | HistoryLine, ...], flips: int
 ) -> None:
     events = [event for event in trace if not isinstance(event, HistoryLine)]
     frames = [CONTROL.encode(EventBatch(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
     whole, rng, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
     before = peak_rss_bytes()
-    for number in range(FLIPS):
+    for number in range(flips):
         path.write_bytes(flip_bit(whole, rng.randrange(8 * (len(MAGIC) + len(frames[0])), 8 * len(whole))))
         recording = Recording(str(path))
         render_all_panes(fold_all(EMPTY, recording.events(0, recording.count)), SIZES[number % len(SIZES)])

@@ -22,6 +22,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.control import EventBatch, History
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import tuned
+from tests.marks import exhaustive_except
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback
 from tui.cli import run
 
@@ -105,7 +106,7 @@ def swap_spans(data: bytes, rng: random.Random) -> bytes:
     )
 
 
-@pytest.mark.parametrize("seeds", [60, pytest.param(1_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [*exhaustive_except([20, 60], [20]), pytest.param(1_000, marks=pytest.mark.slow)])
 def test_corruption_is_reported_and_the_rest_is_played(tmp_path: Path, seeds: int) -> None:
     whole = write_recording(
         tmp_path / "whole.flt", [list(events()[at : at + 20]) for at in range(0, len(events()), 20)]
@@ -171,13 +172,11 @@ def mutate_fields(event: Record) -> Iterator[Record]:
             holder[at[-1]] = value
 
 
-DEFAULT_KINDS = ("LabOpened", "PlanChanged", "MembershipReported")
+MARKS = {"PlanChanged": (), "LabOpened": pytest.mark.exhaustive, "MembershipReported": pytest.mark.exhaustive}
 KINDS = {type(event).__name__: place for place, event in enumerate(events())}
 
 
-@pytest.mark.parametrize(
-    "kind", [pytest.param(kind, marks=[pytest.mark.slow] * (kind not in DEFAULT_KINDS)) for kind in KINDS]
-)
+@pytest.mark.parametrize("kind", [pytest.param(kind, marks=MARKS.get(kind, pytest.mark.slow)) for kind in KINDS])
 def test_event_with_extreme_values_is_played_or_reported_as_damage(tmp_path: Path, kind: str) -> None:
     place, path, before = KINDS[kind], tmp_path / "absurd.flt", peak_rss_bytes()
     original = events()

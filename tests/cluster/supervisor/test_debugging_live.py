@@ -74,6 +74,7 @@ async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: Rec
     assert (await debugger.execute(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 
+@pytest.mark.exhaustive
 async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
     await debugger.execute("continue 500ms")
     await debugger.execute("break on n3 suspected by n1")
@@ -105,6 +106,7 @@ async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     )
 
 
+@pytest.mark.exhaustive
 async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: RecordingDebugger) -> None:
     since = len(debugger.events)
     for line in (
@@ -142,6 +144,7 @@ async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugg
             await debugger.execute(line)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("killed", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
 async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: Labs) -> None:
     """While `debug --live` waits for input, all nodes are stopped and cannot handle a termination signal."""

@@ -45,6 +45,7 @@ async def test_overlapping_pauses_end_with_the_longest(labs: Labs) -> None:
     assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired", "expired"]
 
 
+@pytest.mark.exhaustive
 async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1,n2 60s")
@@ -100,6 +101,7 @@ async def test_pause_is_reapplied_after_an_external_sigcont(labs: Labs) -> None:
     assert state_of(view.nodes["n1"].pid) == "T"
 
 
+@pytest.mark.exhaustive
 async def test_externally_killed_client_is_reported(labs: Labs) -> None:
     lab = await labs.open()
     # Clients start after the voters.
@@ -131,6 +133,7 @@ async def test_node_restarted_during_a_partition_stays_isolated(labs: Labs) -> N
     assert view.sides == (("n1", "n2", "n3"),)
 
 
+@pytest.mark.exhaustive
 async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=3, workload_rate=100))
     await lab.until(lambda view: view.ops and view.ops.ok > 20)
@@ -151,6 +154,7 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
 
 
+@pytest.mark.exhaustive
 async def test_freeze_stops_all_processes_and_fault_timers(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1 1s")
@@ -213,6 +217,7 @@ async def test_put_get_and_workload_rate_commands(labs: Labs) -> None:
     await lab.until(lambda view: view.ops and view.ops.rate == 200 and view.ops.ok > 100)
 
 
+@pytest.mark.exhaustive
 async def test_transfer_moves_leadership(labs: Labs) -> None:
     lab = await labs.open()
     target = next(node for node in lab.view.nodes if node != find_running_leader(lab.view))
@@ -229,6 +234,7 @@ async def test_rumour_reaches_every_node(labs: Labs) -> None:
     )
 
 
+@pytest.mark.exhaustive
 async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> None:
     lab = await labs.open()
     observer = await labs.attach(lab, "guest", observer=True)

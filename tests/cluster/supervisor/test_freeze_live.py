@@ -68,6 +68,7 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     assert not [event for event in lab.heard if isinstance(event, ClockGap)]
 
 
+@pytest.mark.exhaustive
 async def test_clock_gap_of_a_pause_excludes_the_frozen_time(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3, seed=12, policy=STEADY))
     await lab.order("pause n1 2s")

@@ -74,6 +74,7 @@ async def test_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
     assert {view.lab and view.lab.quorum, len(view.nodes)} == {2, 5}
 
 
+@pytest.mark.exhaustive
 async def test_clients_find_the_leader_after_all_initial_voters_are_gone(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=2, voters=1, clients=2))
     await lab.order("replace n1 n2")

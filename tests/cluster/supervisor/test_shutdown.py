@@ -59,6 +59,7 @@ async def test_last_client_detaching_stops_the_lab(labs: Labs) -> None:
     assert not run_dir.exists()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.exhaustive)])
 async def test_signal_to_the_supervisor_shuts_down_cleanly(labs: Labs, signum: signal.Signals) -> None:
     lab, family = await _open_faulty_lab(labs)
@@ -90,6 +91,7 @@ async def test_killed_zygote_leaves_nothing_behind(labs: Labs) -> None:
     assert labs.run_dirs == []
 
 
+@pytest.mark.exhaustive
 async def test_stopped_zygote_is_killed_with_its_children(labs: Labs) -> None:
     lab, family = await _open_faulty_lab(labs)
     os.kill(parent_of(lab.node_pids[0]), signal.SIGSTOP)

@@ -70,6 +70,7 @@ async def test_tuning_reaches_every_node_and_is_replayed(labs, tmp_path):
     await playback.close()
 
 
+@pytest.mark.exhaustive
 async def test_longer_interval_slows_heartbeats_without_a_suspicion(labs):
     # The long acceptable pause absorbs a loaded machine, but not a gap of the new interval.
     lab = await labs.open(LabSpec(nodes=2, seed=7, workload_rate=0, tuning=(("acceptable-pause", "1500ms"),)))

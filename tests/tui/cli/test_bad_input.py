@@ -19,6 +19,7 @@ from scenarios.catalog import load_incident
 from scenarios.drill.log import Remark
 from scenarios.drill.postmortem import render_postmortem
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
+from tests.marks import exhaustive_except
 from tests.scenarios.drill.test_history import drill
 from tui.cli import faultline, run
 from tui.cli.exits import GOOD, UNKNOWN, USAGE
@@ -195,7 +196,7 @@ def test_text_cannot_change_the_structure_of_a_postmortem(text):
     assert controls_in(document) == {"\n"}
 
 
-@pytest.mark.parametrize("option", ["--postmortem", "--score", "--json"])
+@pytest.mark.parametrize("option", exhaustive_except(["--postmortem", "--score", "--json"], ["--postmortem"]))
 def test_no_control_character_of_a_file_reaches_standard_output(tmp_path, option):
     (tmp_path / "drill.json").write_bytes(msgspec.json.encode(drill_with_text(ATTACK)))
     command = [sys.executable, "-m", "tui", "drills", option, str(tmp_path / "drill.json")]

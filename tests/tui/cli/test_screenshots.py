@@ -44,6 +44,7 @@ def test_recording_without_the_required_state_is_an_error(tmp_path: Path, capsys
     assert list((tmp_path / "out").iterdir()) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_incident_screenshot_runs_a_pair_once(tmp_path: Path) -> None:
     arguments = [

@@ -38,7 +38,7 @@ def outcomes(report):
 
 
 @pytest.mark.parametrize("condition", CONDITIONS)
-@pytest.mark.parametrize("timing", TIMINGS)
+@pytest.mark.parametrize("timing", exhaustive_except(TIMINGS, ["at"]))
 @pytest.mark.parametrize("window", exhaustive_except(WINDOWS, ["400ms"]))
 def test_every_expectation_has_its_known_outcome(sim, condition, window, timing):
     """Expectations do not affect each other, so all those of one condition share a run."""
@@ -53,7 +53,7 @@ def test_every_expectation_has_its_known_outcome(sim, condition, window, timing)
 def tier_marks(known):
     if known not in SAMPLE:
         return pytest.mark.slow
-    return () if known in SAMPLE[:10] else pytest.mark.exhaustive
+    return () if known in SAMPLE[:5] else pytest.mark.exhaustive
 
 
 @pytest.mark.parametrize("known", [pytest.param(known, marks=tier_marks(known)) for known in KNOWN_SCRIPTS], ids=str)

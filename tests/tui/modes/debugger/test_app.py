@@ -9,6 +9,7 @@ import pytest
 from cluster.session.idle import IdleSession
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
+from tests.marks import exhaustive_except
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.running_app import painted, text_of, visible
@@ -42,7 +43,7 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
         assert len(selection.visible_rows(app.store.get(DebugView), app.store.ui)) > count
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
+@pytest.mark.parametrize("size", exhaustive_except([(80, 24), (120, 36)], [(80, 24)]))
 async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
     run = new_debug_run()
     await run.advance()

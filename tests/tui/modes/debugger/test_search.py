@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from cluster.causes.diagram_rows import FAULT
+from tests.marks import exhaustive_except
 from tests.tui.modes.debugger.test_controller import Driver, leader_of
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.narrator import explain_row
@@ -84,7 +85,9 @@ def test_search_finds_messages_inside_folds(driver: Driver) -> None:
     assert "there is no" in driver.notices[-1] or "invalid argument" in driver.notices[-1]
 
 
-@pytest.mark.parametrize("text", ["PreVote lost", "vote", "commit 21", "fault"])
+@pytest.mark.parametrize(
+    "text", exhaustive_except(["PreVote lost", "vote", "commit 21", "fault"], ["PreVote lost", "fault"])
+)
 def test_search_visits_every_counted_match(driver: Driver, text: str) -> None:
     driver.press("slash")
     driver.type(text)

@@ -14,6 +14,7 @@ from cluster.core.detect.events import VerdictChanged
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import MS, SECOND
+from tests.marks import exhaustive_except
 from tui.cli import run
 from tui.tools.bench.detect.plot import PLOT_WIDTH, plot_tradeoff
 from tui.tools.bench.detect.silences import SilenceRecorder, count_convictions, detection_times_us
@@ -76,7 +77,10 @@ def test_healthy_network_has_no_false_positives_and_detects_at_the_timeout():
 
 @pytest.mark.parametrize(
     "condition",
-    [Condition("loss", loss=0.5), Condition("pause", pause_us=800 * MS), Condition("jitter", jitter_us=600 * MS)],
+    [
+        Condition("loss", loss=0.5),
+        *exhaustive_except([Condition("pause", pause_us=800 * MS), Condition("jitter", jitter_us=600 * MS)], ()),
+    ],
     ids=lambda condition: condition.name,
 )
 def test_higher_threshold_trades_detection_time_for_fewer_false_positives(condition):

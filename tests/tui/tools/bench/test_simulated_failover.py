@@ -5,10 +5,11 @@ from statistics import median
 import pytest
 
 from cluster.core.types import MS
+from tests.marks import exhaustive_except
 from tui.tools.bench import simulated_failover as sf
 
 
-@pytest.mark.parametrize("fault_type", ["crash", "pause"])
+@pytest.mark.parametrize("fault_type", exhaustive_except(["crash", "pause"], ["pause"]))
 def test_failover_takes_about_one_election_timeout(fault_type: str) -> None:
     took = [sf.simulate_failover_us(fault_type, (150, 300), seed, 5) for seed in range(8)]
     assert all(90 * MS < each < 1_000 * MS for each in took), (
