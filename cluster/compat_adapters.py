@@ -19,14 +19,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.check.models import State
+from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.violation import VIOLATED
 from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Pair, Roster
 from cluster.core.raft.machine import Raft
-from cluster.core.raft.ready import ChangeMembership
+from cluster.core.raft.ready import ChangeMembership, TransferLeadership
 from cluster.core.raft.reconfiguration import change_rejection_reason
 from cluster.core.types import NodeId
 
@@ -42,7 +42,7 @@ class Quick:
         place: The position of the violation in the history, if there is one.
     """
 
-    def __init__(self, operations: Sequence[Operation], state: State = None) -> None:
+    def __init__(self, operations: Sequence[Operation], state: Value = None) -> None:
         self._checker = RegisterChecker(operations, (state,))
         self.state = ""
         self.place = NEVER
@@ -96,6 +96,11 @@ def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:
 def raft_against(self: Raft, change: ChangeMembership) -> str:
     """Implement `Raft.against`: return why a membership change would be rejected now, or "" if it can start."""
     return change_rejection_reason(self.state, change)
+
+
+def raft_check(self: Raft, wish: ChangeMembership | TransferLeadership) -> None:
+    """Implement `Raft.check`, the released form of `Raft.validate`."""
+    self.validate(wish)
 
 
 def _transfer_target(self: Raft) -> NodeId | None:

@@ -25,7 +25,7 @@ class IncidentSummary(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `family` and `mechanism` are as in `ScenarioInfo`.
     """
 
-    n: int = msgspec.field(name="n")
+    number: int = msgspec.field(name="n")
     slug: str
     family: str
     mechanism: Mechanism
@@ -37,7 +37,7 @@ class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 @cache
-def load_report_rows() -> tuple[IncidentSummary, ...]:
+def load_incident_summaries() -> tuple[IncidentSummary, ...]:
     """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _ReportsFile).incident

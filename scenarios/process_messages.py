@@ -69,11 +69,11 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     failpoint: str
     action: str
     nth: int = 1
-    hold: bool | int = False
-    step: int = 0
-    ms: float = 0.0
-    field: str = ""
-    hits_left: dict[str, int] = {}
+    block_earlier_hits: bool | int = False
+    fault_index: int = 0
+    delay_ms: float = 0.0
+    match_field: str = ""
+    hits_left_by_value: dict[str, int] = {}
 
 
 class SetLinkRules(msgspec.Struct, frozen=True, array_like=True, tag="route"):
@@ -136,8 +136,8 @@ class FailpointFired(msgspec.Struct, frozen=True, array_like=True, tag="acting")
     """Reports that a failpoint is injecting its fault. `operation_id` is its `Arm.match_field` value, or ""."""
 
     name: str
-    step: int
-    value: str = ""
+    fault_index: int
+    operation_id: str = ""
 
 
 class RulesApplied(msgspec.Struct, frozen=True, array_like=True, tag="routed"):
@@ -158,8 +158,8 @@ class ResponseIntercepted(msgspec.Struct, frozen=True, array_like=True, tag="cau
     """Reports that a proxy dropped or delayed an RPC response. `operation_id` is, for example, its order ID."""
 
     name: str
-    step: int
-    value: str
+    fault_index: int
+    operation_id: str
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True, tag="done"):

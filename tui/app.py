@@ -35,7 +35,7 @@ from tui.shell.copying import CopyHandler
 from tui.shell.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
 from tui.shell.keyboard import Keyboard
 from tui.shell.mode import Mode
-from tui.shell.mode_set import Selector
+from tui.shell.mode_set import PaneRenderer
 from tui.shell.motion import PaneThrottle, ReducedMotionThrottle
 from tui.shell.mouse import handle_click
 from tui.shell.overlays import ConfirmScreen, Overlay, redirect_to_overlay
@@ -95,7 +95,7 @@ class FaultlineApp(App[None]):
         ui: UiState,
         *,
         theme: str = "",
-        selectors: dict[str, Selector] | None = None,
+        renderers: dict[str, PaneRenderer] | None = None,
         dashboard_options: DashboardOptions | None = None,
     ) -> None:
         self._options = options = dashboard_options or DashboardOptions()
@@ -114,7 +114,7 @@ class FaultlineApp(App[None]):
         self._throttle = (ReducedMotionThrottle if config.of("motion") == "reduced" else PaneThrottle)(
             time.monotonic, self.modes
         )
-        self.painter = Painter(self.modes, selectors, self._throttle)
+        self.painter = Painter(self.modes, renderers, self._throttle)
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
@@ -171,7 +171,7 @@ class FaultlineApp(App[None]):
         """Apply the session's events to the store and show command responses, until the session ends."""
         try:
             async for batch in self._session.events():
-                responses = self.store.feed(batch)
+                responses = self.store.apply_events(batch)
                 if self._clock is not None and any(is_key_result(event) for event in batch):
                     self._clock.request_for_response(urgent=any(is_new_leader(event) for event in batch))
                 for answer in responses:
@@ -189,8 +189,8 @@ class FaultlineApp(App[None]):
 
     def _resync(self, view: ClusterView) -> None:
         """Catch up after a suspension, during which events were missed."""
-        self.store.jump(view)
-        for controller in self.context.running:
+        self.store.replace_cluster_view(view)
+        for controller in self.context.created_controllers:
             controller.resync()
 
     def create_terminal_title(self, write: Callable[[str], object]) -> TerminalTitle | None:
@@ -219,7 +219,7 @@ class FaultlineApp(App[None]):
             return
         for screen in self.screen_stack:
             if isinstance(screen, ModeScreen):
-                shown = view if screen.VIEW is None else self.store.get(screen.VIEW)
+                shown = view if screen.VIEW is None else self.store.mode_view(screen.VIEW)
                 controller = self.context.controller_of(self.modes.screen_owner(self._current_screen_name()))
                 screen.repaint(shown, ui, controller.position())
             elif isinstance(screen, Overlay):
@@ -231,7 +231,7 @@ class FaultlineApp(App[None]):
             self.request_frame()
         # Screen magnifiers follow the terminal cursor, so put it on the open prompt or else on the selection.
         named = ("narrator",) if ui.prompt is not None else (self.focused_pane(), "overlay")
-        chosen = (pane.cursor_position() for name in named for pane in self.row_panes(name))
+        chosen = (pane.cursor_position() for name in named for pane in self.visible_panes(name))
         self.cursor_position = next(filter(None, chosen), self.cursor_position)
 
     def _current_screen_name(self) -> str:
@@ -302,15 +302,15 @@ class FaultlineApp(App[None]):
         self._copying.select(message.text)
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
-        self.keyboard.scroll(message.lines)
+        self.keyboard.scroll_up(message.lines)
         self._request_immediate_frame()
 
-    @on(Overlay.Turned)
+    @on(Overlay.RepaintRequested)
     def _repaint_overlay(self) -> None:
         self._request_immediate_frame()
 
     def on_overlay_item_switched(self, message: Overlay.ItemSwitched) -> None:
-        self.context.current.step_overlay(message.offset)
+        self.context.current.switch_overlay_item(message.offset)
         self._request_immediate_frame()
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
@@ -392,7 +392,7 @@ class FaultlineApp(App[None]):
         """Copy `text` to the clipboard without saving it to a file. The toast refers to it as `name`."""
         self._system_clipboard.copy(text, secret_name=name)
 
-    def row_panes(self, name: str = "") -> list[RowPane]:
+    def visible_panes(self, name: str = "") -> list[RowPane]:
         """Return the visible panes of the top screen, optionally only the one called `name`."""
         panes = self.screen.panes if isinstance(self.screen, CompleteFrames) else ()
         return [pane for pane in panes if name in ("", pane.pane) and pane.display and pane.region.area]

@@ -15,8 +15,8 @@ import click
 from click.shell_completion import CompletionItem
 
 from cluster.commands.normalization import match_name
-from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, read_ops_rate, read_range
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS, match_field
+from cluster.commands.quantities import ambiguous_readings, parse_duration, parse_number, parse_ops_rate, parse_range
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, find_parameter
 from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
@@ -40,8 +40,8 @@ class Duration(click.ParamType[Micros]):
         text = str(value)
         if len(text) > NUMBER_DIGITS_MAX:
             self.fail(f"duration is too long (maximum {NUMBER_DIGITS_MAX} characters)", param, ctx)
-        seconds = read_number(text)
-        duration_us = read_duration(text) if seconds is None else round(seconds * SECOND)
+        seconds = parse_number(text)
+        duration_us = parse_duration(text) if seconds is None else round(seconds * SECOND)
         if duration_us is None or duration_us <= 0:
             self.fail(f"expected a duration such as 10s or 500ms, got {text!r}{_spellings_hint(text)}", param, ctx)
         return duration_us
@@ -60,7 +60,7 @@ class NumberRange(click.ParamType[tuple[int, int]]):
         self._count_max = count_max
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, int]:
-        first, last = read_range(str(value)) or (1, 0)
+        first, last = parse_range(str(value)) or (1, 0)
         if not first <= last or last - first >= self._count_max:
             self.fail(
                 f"expected a number or a range of {self._noun} such as 0..1999, got {value!r}"
@@ -88,14 +88,14 @@ class DecimalNumber(click.FloatRange):
         return value if read is None else read
 
     def _parse_text(self, text: str) -> float | None:
-        return read_number(text)
+        return parse_number(text)
 
 
 class OperationsPerSecond(DecimalNumber):
     """Operations per second: `40`, `40/s`."""
 
     def _parse_text(self, text: str) -> float | None:
-        return read_ops_rate(text)
+        return parse_ops_rate(text)
 
 
 class TuningAssignment(click.ParamType[TuningChange]):
@@ -111,8 +111,10 @@ class TuningAssignment(click.ParamType[TuningChange]):
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         name, equals, _ = incomplete.partition("=")
-        field = match_field(name) if equals else None
-        offers = [f"{name}={value}" for value in field.examples] if field else [f"{name}=" for name in TUNABLE_FIELDS]
+        field = find_parameter(name) if equals else None
+        offers = (
+            [f"{name}={value}" for value in field.examples] if field else [f"{name}=" for name in TUNABLE_PARAMETERS]
+        )
         return [CompletionItem(offer) for offer in offers if offer.startswith(incomplete)]
 
 
@@ -122,7 +124,8 @@ set_option = click.option(
     "tuning",
     multiple=True,
     type=TuningAssignment(),
-    help=f"Override a gossip or failure detector setting at startup (repeatable). Fields: {', '.join(TUNABLE_FIELDS)}.",
+    help=f"Override a gossip or failure detector setting at startup (repeatable). "
+    f"Fields: {', '.join(TUNABLE_PARAMETERS)}.",
 )
 
 

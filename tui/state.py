@@ -164,17 +164,17 @@ class UiState(msgspec.Struct, frozen=True):
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 
-    def of(self, state_type: type[_S]) -> _S:
+    def mode_state(self, state_type: type[_S]) -> _S:
         """Return a mode's state, with default values if it was never set."""
         for state in self.records:
             if isinstance(state, state_type):
                 return state
         return state_type()
 
-    def updated(self, state: ModeState) -> UiState:
+    def with_mode_state(self, state: ModeState) -> UiState:
         """Return a copy with a mode's whole state replaced, or `self` if nothing changes."""
         state_type = type(state)
-        if state == self.of(state_type):
+        if state == self.mode_state(state_type):
             return self
         # Omit defaults and sort the rest, so that equal states compare equal whatever their history.
         states = [other for other in self.records if not isinstance(other, state_type)]
@@ -182,6 +182,6 @@ class UiState(msgspec.Struct, frozen=True):
             states.append(state)
         return replace(self, records=tuple(sorted(states, key=lambda each: type(each).__name__)))
 
-    def changed(self, state_type: type[ModeState], **fields: object) -> UiState:
+    def with_mode_fields(self, state_type: type[ModeState], **fields: object) -> UiState:
         """Return a copy with the given fields of a mode's state replaced."""
-        return self.updated(replace(self.of(state_type), **fields))
+        return self.with_mode_state(replace(self.mode_state(state_type), **fields))

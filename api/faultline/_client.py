@@ -148,7 +148,7 @@ class LabClient(LabDriver):
             if name in crashed or (not view.frozen and (name in paused) != (node.process == "paused")):
                 return False
             # The router of a program's nodes receives the plan before any later command, and acknowledges nothing.
-            must_acknowledge = node.process == "up" and not view.frozen and (view.servers or not view.is_own)
+            must_acknowledge = node.process == "up" and not view.frozen and (view.servers or not view.has_user_nodes)
             if must_acknowledge and self._applied_plans.get(name, 0) < view.plan.version:
                 return False
         return True
@@ -157,23 +157,23 @@ class LabClient(LabDriver):
 
     async def wait_for_start(self) -> None:
         """Wait until the cluster is ready. Raise `EnvironmentFailed` or `UsageError` if it cannot start."""
-        if not self.view.is_own:
+        if not self.view.has_user_nodes:
             if not await self.wait_until_ready():
                 raise EnvironmentFailed(f"the cluster did not start: {self.describe_failure()}")
             return
         # The supervisor enforces the timeout.
-        await self.wait_until(lambda: self.view.traffic.phase != traffic.STARTING, None)
+        await self.wait_until(lambda: self.view.traffic.phase != traffic.PHASE_STARTING, None)
         state = self.view.traffic
-        if state.phase == traffic.FAILED:
+        if state.phase == traffic.PHASE_FAILED:
             raise (UsageError if state.is_usage_error else EnvironmentFailed)(state.failure)
 
     async def run_final_checks(self) -> None:
         """Heal all faults, and wait for the checkers. If they do not finish in time, the verdict is "unknown"."""
-        if self.view.is_own:
+        if self.view.has_user_nodes:
             with suppress(TimeoutError):
                 await self._complete_short_workload()
             await self.session.submit("finish")
-            await self.wait_until(lambda: self.view.traffic.phase == traffic.FINISHED, None)
+            await self.wait_until(lambda: self.view.traffic.phase == traffic.PHASE_FINISHED, None)
             return
         with suppress(TimeoutError):
             await self.resume_if_frozen()
@@ -204,7 +204,7 @@ class LabClient(LabDriver):
         if ops is None or check is None or ops.at_us < by_us:
             return False
         # While the workload is on, the checker must also have examined at least one operation.
-        return not ops.rate or bool(ops.ok and check.checked)
+        return not ops.rate or bool(ops.ok and check.checked_count)
 
     async def stop(self) -> None:
         """Stop the lab and receive its last events. It is safe to call this again."""

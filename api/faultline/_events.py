@@ -150,7 +150,7 @@ class EventLog:
                 self._active_faults.discard(event.id)
                 return FaultEnded(time=time, id=event.id)
             case telemetry.SuspicionChanged():
-                return SuspicionChanged(time=time, node=event.node, peer=event.subject, suspected=event.convicted)
+                return SuspicionChanged(time=time, node=event.node, peer=event.subject, suspected=event.is_suspected)
             case telemetry.CheckStatusChanged() if event.state != self._check_states.get(event.check_name, "ok"):
                 self._check_states[event.check_name] = event.state
                 state = cast("CheckState", event.state)

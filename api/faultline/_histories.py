@@ -80,7 +80,7 @@ def check(
     if steps < 1:
         raise UsageError(f"steps must be at least 1, not {steps}")
     options = CheckOptions(
-        steps=steps,
+        steps_max=steps,
         initial=UNSTATED if initial is _Initial.UNKNOWN else parse_initial_value(json.dumps(initial)),
         workload="" if workload is None else choose("workload", workload, [REGISTER_WORKLOAD, *WORKLOADS]),
         consistency=() if consistency is None else parse_consistency(consistency),
@@ -119,7 +119,7 @@ def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
         linearizable={"pass": True, "violation": False}.get(verdict),
         workload=REGISTER_WORKLOAD,
         operations=operations.count,
-        anomalies=(NOT_LINEARIZABLE,) if result.findings else (),
+        anomalies=(NOT_LINEARIZABLE,) if result.violations else (),
     )
 
 

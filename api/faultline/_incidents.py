@@ -119,7 +119,7 @@ async def _run(request: RunRequest) -> Outcome:
 
 def _convert_outcome(outcome: Outcome) -> IncidentReport:
     violations = tuple(Violation(found.rule, found.text) for found in outcome.violations.evidence)
-    unmet = [condition for condition, is_met in outcome.conditions().items() if not is_met]
+    unmet = [condition for condition, is_met in outcome.labelled_coverage().items() if not is_met]
     reasons = {
         "FAIL": str(violations[0]) if violations else "the oracle found a violation",
         "VACUOUS": f"the run did not exercise the failure; not met: {'; '.join(unmet)}",

@@ -184,8 +184,8 @@ class Lab:
     def _prepare_output_paths(self) -> None:
         if self._spec.record:
             check_recording_path(self._spec.record)
-        if self._spec.own is not None and self._spec.own.log_dir:
-            os.makedirs(self._spec.own.log_dir, exist_ok=True)
+        if self._spec.user_nodes is not None and self._spec.user_nodes.log_dir:
+            os.makedirs(self._spec.user_nodes.log_dir, exist_ok=True)
 
     def _terminate(self) -> None:
         """Stop the lab if it is still running, without using its event loop."""
@@ -307,10 +307,10 @@ class Lab:
         """
         client = self._running()
         parsed = parse(command, client.view.dialect)
-        if not isinstance(parsed, model.Leased):
+        if not isinstance(parsed, model.ExpiringCommand):
             raise UsageError(f"{command[:80]!r} is not a fault that can be healed: pass it to `lab.run` instead")
         if isinstance(parsed, model.Pause) and not parsed.for_us:  # it would end after ten seconds
-            command = replace(parsed, for_us=model.LEASE_DEFAULT_US).canonical()
+            command = replace(parsed, for_us=model.FAULT_DEFAULT_US).canonical()
         with _forgetting(client, await client.submit(command)) as request:
             try:
                 fault_id = _result_or_raise(await client.wait_for_response(request)).fault_id

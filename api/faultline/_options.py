@@ -12,7 +12,7 @@ from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.commands.words import did_you_mean
 from cluster.core.types import NODES_MAX
 from cluster.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
-from cluster.telemetry.specs import LabSpec, OwnSpec
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from faultline._errors import UsageError
 
 StrPath = str | os.PathLike[str]
@@ -89,14 +89,14 @@ class LabOptions:
         leader_type, leader_field = options.parse_leader(self.leader_message or "")
         return LabSpec(
             nodes=len(nodes),
-            members=nodes,
+            node_names=nodes,
             initial_voters=nodes,
             seed=self.seed,
             record=_absolute(self.record),
             workload_rate=_OWN_RATE if self.rate is None else self.rate,
             clients=options.parse_clients("2n", len(nodes)),
             preloads=("cluster.router.process",),
-            own=OwnSpec(
+            user_nodes=UserNodeOptions(
                 command=options.resolve_command([os.fspath(word) for word in words]),
                 workload=choose("workload", self.workload or "lin-kv", list(WORKLOADS)),
                 python_path=options.user_python_path(),
@@ -118,7 +118,7 @@ class LabOptions:
             rate=_OWN_RATE if self.rate is None else self.rate,
             seed=self.seed,
             record=_absolute(self.record),
-            options=OwnSpec(command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir)),
+            options=UserNodeOptions(command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir)),
         )
 
 

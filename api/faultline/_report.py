@@ -56,7 +56,7 @@ def build_report(driver: LabDriver) -> Report:
     """Build the report of a lab that has run its final checks and stopped."""
     reporter = driver.reporter
     view = reporter.view
-    if view.is_own:
+    if view.has_user_nodes:
         environment = driver.connection_error or (
             "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
         )
@@ -64,14 +64,14 @@ def build_report(driver: LabDriver) -> Report:
         details = build_own_document(reporter, verdict, int(verdict.code))
     else:
         verdict = driver.derive_verdict()
-        details = {**reporter.document(), "exit_code": int(verdict.code)}
+        details = {**reporter.build_report(), "exit_code": int(verdict.code)}
     name = cast("Verdict", verdict_name(view, verdict.code))
     ops = details["ops"]
     if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
         name = "vacuous"
     checks = {
         display_check(check.check_name): CheckStatus(
-            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked
+            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked_count
         )
         for check in view.checks.values()
     }

@@ -107,10 +107,10 @@ def simulate(
     failures = tuple(_convert_failure(failure, repros) for failure in totals.failures)
     verdict = totals.derive_verdict()
     return SimulationReport(
-        verdict=_VERDICTS[totals.verdict],
+        verdict=_VERDICTS[totals.status],
         reason=f"seed {failures[0].seed}: {failures[0].violation}" if failures else verdict.reason,
         details={**build_report(totals, repros), "exit_code": int(verdict.code)},
-        seeds=totals.seeds,
+        seeds=totals.seed_count,
         failures=failures,
         trace_hash=totals.trace_hash,
     )

@@ -64,7 +64,7 @@ class GroupSpec(msgspec.Struct, frozen=True):
     scale: float = 1.0
     options: dict[str, Any] = {}
     registry: tuple[str, ...] = ()
-    clock: str = ""
+    clock_path: str = ""
 
 
 class Launch(msgspec.Struct, frozen=True):
@@ -121,7 +121,7 @@ class Group:
         """Return the processes that currently have a role such as `leader`. Raise `UsageError` if there are none."""
         raise UsageError(f"role {role!r} is not defined for this backend")
 
-    async def apply(self, links: tuple[LinkFault, ...]) -> None:
+    async def apply_link_faults(self, links: tuple[LinkFault, ...]) -> None:
         """Replace the set of active link faults, and wait until every running server has confirmed it.
 
         Links are identified by process names. Links with an endpoint outside this group are ignored.

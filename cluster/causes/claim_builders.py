@@ -14,7 +14,7 @@ from cluster.causes import claims
 from cluster.causes.claims import (
     Claim,
     Effects,
-    Handled,
+    InputHandled,
     Losses,
     MessageInput,
     MessageSummary,
@@ -22,11 +22,11 @@ from cluster.causes.claims import (
 )
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import Gap, RunTrace
-from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, Retune
-from cluster.core.raft.ready import Froze, Persisted, Tick
+from cluster.core.effects import ClientBatch, FromGossip, FromPeer, NodesDiscovered, OperatorCommand, Retune
+from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
-from cluster.telemetry.input_kinds import DISK, RECORD, START
+from cluster.telemetry.input_kinds import DISK, START, TRACE_STARTED
 from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
@@ -86,26 +86,26 @@ def _build_input(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.
             return claims.TimerInput()
         case Persisted():
             return claims.DiskInput()
-        case Froze(gap_us=gap_us):
+        case ProcessResumed(gap_us=gap_us):
             return claims.ResumeInput(gap_us)
-        case Order(verb=verb, argument=argument):
+        case OperatorCommand(verb=verb, argument=argument):
             return claims.OperatorInput(verb, argument)
-        case Met(nodes=nodes):
+        case NodesDiscovered(nodes=nodes):
             return claims.PeersInput(nodes)
         case Retune():
             return claims.TuneInput()
-    return claims.ClientInput(None, len(turn.input.requests) if isinstance(turn.input, FromClients) else 1)
+    return claims.ClientInput(None, len(turn.input.requests) if isinstance(turn.input, ClientBatch) else 1)
 
 
-def build_turn_claim_without_trace(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
+def build_turn_claim_without_trace(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> InputHandled:
     """Describe a turn's input and effects. `message_id` identifies the received message (0: unknown)."""
-    handled = Handled(turn.step, turn.node, _build_input(protocols, turn, message_id), Effects())
+    handled = InputHandled(turn.step, turn.node, _build_input(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
         handled = explainer.add_turn_details(handled, turn)
     return handled
 
 
-def build_turn_claim(trace: RunTrace, turn: Turn) -> Handled:
+def build_turn_claim(trace: RunTrace, turn: Turn) -> InputHandled:
     """Describe a turn's input and effects. Use the trace to mark a duplicate message and to omit uncertain effects."""
     delivery = trace.find_message(turn.trigger)
     handled = build_turn_claim_without_trace(trace.protocols, turn, 0 if delivery is None else turn.trigger)
@@ -133,7 +133,7 @@ def _find_earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 
 def build_turn_or_gap_claim(trace: RunTrace, turn: Turn) -> Claim:
     """Describe a turn or, if the turn only marks where tracing began or resumed, the gap before it."""
-    if turn.input_kind != RECORD:
+    if turn.input_kind != TRACE_STARTED:
         return build_turn_claim(trace, turn)
     return build_gap_claim(trace.gap_before(turn), turn.step)
 

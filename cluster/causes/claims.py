@@ -146,7 +146,7 @@ class Claim(Tagged, frozen=True):
         return ""
 
 
-class Handled(Claim, frozen=True, tag="handled"):
+class InputHandled(Claim, frozen=True, tag="handled"):
     """`node` handled one input. `effects` is None if the trace does not show the results."""
 
     node: NodeId

@@ -20,7 +20,7 @@ from cluster.causes.patterns import Pattern, Targets
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import Command, parse
 from cluster.commands.grammar import UnknownVerb
-from cluster.commands.quantities import is_unit, read_duration
+from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -73,7 +73,7 @@ class Find(msgspec.Struct, frozen=True):
 class Why(msgspec.Struct, frozen=True):
     """Explain a message, a pattern, a violation or a step. With no field set, explain the current step."""
 
-    message: int = 0
+    message_id: int = 0
     pattern: Pattern | None = None
     violation: bool = False
     step: int | None = None
@@ -92,13 +92,13 @@ class Show(msgspec.Struct, frozen=True):
 class Drop(msgspec.Struct, frozen=True):
     """Drop a message. A `message_id` of 0 means the next message to be delivered."""
 
-    message: int
+    message_id: int
 
 
 class DelayMessage(msgspec.Struct, frozen=True):
     """Delay a message. A `message_id` of 0 means the next message to be delivered."""
 
-    message: int
+    message_id: int
     delay_us: Micros
 
 
@@ -265,7 +265,7 @@ def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
     if line.next_word[:1].isdigit():
         word = line.take("")
         unit = line.take("").text if line.next_word and is_unit(line.next_word) else ""  # `20 s`
-        at_us = read_duration(word.text + unit)
+        at_us = parse_duration(word.text + unit)
         if at_us is None:
             raise invalid_word(word, "a step such as 877, or a time such as 1.188s")
         return RunPosition("time", at_us)
@@ -290,7 +290,7 @@ def _read_continue(line: WordReader) -> Continue:
     if not line.next_word:
         return Continue()
     word = line.take("")
-    for_us = read_duration(word.text)
+    for_us = parse_duration(word.text)
     if not for_us or for_us < 0:
         raise invalid_word(word, "a duration such as 5s")
     return Continue(for_us)
@@ -311,7 +311,7 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
         return Why(violation=True)
     if message_id := _MESSAGE_ID.match(line.next_word):
         line.take("")
-        return Why(message=int(message_id[1]))
+        return Why(message_id=int(message_id[1]))
     if line.accept("step") or NUMBER_PATTERN.match(line.next_word):
         word = line.take("a step such as 877")
         if not NUMBER_PATTERN.match(word.text):
@@ -321,14 +321,16 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
 
 
 def _read_show(line: WordReader, protocols: ProtocolSet) -> Show:
-    all_nodes = line.accept("all") or line.next_word in ("", *protocols.parts)
+    all_nodes = line.accept("all") or line.next_word in ("", *protocols.explainer_by_listing)
     nodes = () if all_nodes else read_targets(line)
     if not line.next_word:
         return Show(nodes)
     word = line.take("")
-    if word.key not in (*protocols.parts, *protocols.state_fields):
+    if word.key not in (*protocols.explainer_by_listing, *protocols.state_fields):
         raise invalid_word(
-            word, f"{', '.join(protocols.parts)} or a field such as term", (*protocols.parts, *protocols.state_fields)
+            word,
+            f"{', '.join(protocols.explainer_by_listing)} or a field such as term",
+            (*protocols.explainer_by_listing, *protocols.state_fields),
         )
     return Show(nodes, word.key)
 
@@ -344,7 +346,7 @@ def _read_message_id(line: WordReader) -> int:
 def _read_delay(line: WordReader) -> DelayMessage:
     number = _read_message_id(line) if line.next_word.startswith("m") else 0
     word = line.take("a duration such as 80ms")
-    by_us = read_duration(word.text)
+    by_us = parse_duration(word.text)
     if by_us is None or by_us <= 0:
         raise invalid_word(word, "a duration such as 80ms")
     return DelayMessage(number, by_us)

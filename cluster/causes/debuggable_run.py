@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
-from cluster.causes.patterns import Hit, Pattern
+from cluster.causes.patterns import Match, Pattern
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import CitedObservation
 from cluster.core.types import Micros, NodeId
 
 
-class ViolationEvidence(Protocol):
+class ReportedViolation(Protocol):
     """An invariant violation, as a checker reported it.
 
     Attributes:
@@ -64,7 +64,7 @@ class DebuggableRun(Protocol):
     @property
     def over(self) -> bool: ...
     @property
-    def violation(self) -> ViolationEvidence | None: ...
+    def violation(self) -> ReportedViolation | None: ...
     @property
     def violation_step(self) -> int: ...
     @property
@@ -90,6 +90,6 @@ class DebuggableRun(Protocol):
         """Return a message with its delivery or loss, or None if no message has this id."""
         ...
 
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+    def find_matches(self, pattern: Pattern, after: int) -> Iterator[Match]:
         """Yield the matches of a pattern after step `after`."""
         ...

@@ -18,18 +18,18 @@ from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
 from cluster.causes.claims import Claim, Witnessed
-from cluster.causes.debuggable_run import DebuggableRun, ViolationEvidence
+from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
 from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.pattern_parser import ROLES
-from cluster.causes.patterns import Hit, Pattern, event_types, resolve_targets
-from cluster.causes.questions import claims_at_step
+from cluster.causes.patterns import Match, Pattern, event_types, resolve_targets
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims
+from cluster.causes.step_claims import claims_at_step
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
 from cluster.causes.why import describe_message_outcome, explain_message, explain_step
@@ -37,17 +37,17 @@ from cluster.causes.why_pattern import explain_match, explain_newest_match
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.input_kinds import DISK, ORDER, REQUEST, TIMER
+from cluster.telemetry.input_kinds import COMMAND, DISK, REQUEST, TIMER
 
 LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 _SEARCH_BATCH_STEPS: Final = 1_000  # a search simulates this many more steps each time it finds nothing
-NO_TURN_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
+NO_PROTOCOL_EVENT_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
 # How an error message describes an input that is not a message, as in "m12 is a timer on n1".
 _NON_MESSAGE_INPUT_PHRASES: Final = {
     TIMER: "a timer on",
     DISK: "a disk write on",
     REQUEST: "a client request to",
-    ORDER: "a command to",
+    COMMAND: "a command to",
 }
 Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
 WriteFile = Callable[[str, bytes], None]  # (file name, content)
@@ -57,7 +57,7 @@ class NotReached(UsageError):
     """The run does not contain the requested step, message or match."""
 
 
-class Answer(msgspec.Struct, frozen=True, kw_only=True):
+class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one command.
 
     Attributes:
@@ -73,8 +73,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     branch: str = msgspec.field(name="future")
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
-    hits: tuple[Hit, ...] = msgspec.field(default=(), name="hits")
-    summary_line: int = msgspec.field(default=0, name="summary_line")
+    matches: tuple[Match, ...] = msgspec.field(default=(), name="hits")
+    first_ui_line: int = msgspec.field(default=0, name="summary_line")
 
 
 RunT = TypeVar("RunT", bound=DebuggableRun)
@@ -93,7 +93,7 @@ class ReadOnlyDebugger(Generic[RunT]):
             "mermaid": export_mermaid,
         }
         self._step = 0
-        self._current_hit: Hit | None = None  # the match that the user went to, which a bare `why` explains
+        self._current_match: Match | None = None  # the match that the user went to, which a bare `why` explains
         self._current_pattern: Pattern | None = None  # the pattern that led to the current step
 
     @property
@@ -110,9 +110,9 @@ class ReadOnlyDebugger(Generic[RunT]):
     def step(self, step: int) -> None:
         self._step = step
         # After a move, a bare `why` must no longer explain the match that the user went to earlier.
-        self._current_hit = self._current_pattern = None
+        self._current_match = self._current_pattern = None
 
-    def answer(self, text: str) -> Answer:
+    def execute(self, text: str) -> CommandResult:
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
         command = debug_commands.parse_command(text, self.run.trace.protocols)
         pattern = (
@@ -147,29 +147,29 @@ class ReadOnlyDebugger(Generic[RunT]):
             if name not in (*ROLES, *members):
                 raise UsageError(f"unknown node {name} (choose from {', '.join(members)})")
 
-    def _answer_with(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Hit] = ()) -> Answer:
+    def _build_result(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Match] = ()) -> CommandResult:
         at_us = self.run.at_us(self.step)
-        return Answer(
-            step=self.step, at_us=at_us, branch=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
+        return CommandResult(
+            step=self.step, at_us=at_us, branch=self.run.name, text=text, reasons=tuple(reasons), matches=tuple(hits)
         )
 
-    def _go_to_step(self, step: int, description: str = "") -> Answer:
+    def _go_to_step(self, step: int, description: str = "") -> CommandResult:
         """Move to a step, and output `description` or, by default, what happened at that step."""
         self.step = step
         trace = self.run.trace
         heading = f"step {step}" if trace.is_discarded(step) else f"step {step}, {format_seconds(self.run.at_us(step))}"
         if description:
-            return self._answer_with(f"{heading}: {description}")
+            return self._build_result(f"{heading}: {description}")
         if trace.is_discarded(step):
-            return self._answer_with(
+            return self._build_result(
                 heading, f"  this step was discarded: the trace begins at step {trace.first_step:,}"
             )
         reasons = render_reasons(claims_at_step(trace, step))
-        return self._answer_with(
-            heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
+        return self._build_result(
+            heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_PROTOCOL_EVENT_TEXT}"]), reasons=reasons
         )
 
-    def _go_to_position(self, command: debug_commands.GoTo) -> Answer:
+    def _go_to_position(self, command: debug_commands.GoTo) -> CommandResult:
         position = command.position
         run = self.run
         if position.pattern is not None:
@@ -191,27 +191,27 @@ class ReadOnlyDebugger(Generic[RunT]):
                 return self._go_to_step(step)
         return self._go_to_existing_step(position.number)
 
-    def _go_to_existing_step(self, step: int) -> Answer:
+    def _go_to_existing_step(self, step: int) -> CommandResult:
         if not self.run.advance_to(step):
             raise NotReached(f"the run ends at step {self.run.steps_available:,}{self._violation_suffix()}")
         return self._go_to_step(step)
 
-    def _go_to_next_match(self, pattern: Pattern) -> Answer:
-        hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stop_step > self.step), None)
+    def _go_to_next_match(self, pattern: Pattern) -> CommandResult:
+        hit = next((hit for hit in self.run.find_matches(pattern, self.step) if hit.stop_step > self.step), None)
         if hit is None:
             raise NotReached(self._not_found_text(pattern))
-        answer = self._go_to_hit(hit)
+        answer = self._go_to_match(hit)
         self._current_pattern = pattern
         return answer
 
-    def _go_to_hit(self, hit: Hit) -> Answer:
+    def _go_to_match(self, hit: Match) -> CommandResult:
         answer = self._go_to_step(
             hit.stop_step, hit.text if hit.stop_step == hit.step else f"before step {hit.step}: {hit.text}"
         )
-        self._current_hit = hit
+        self._current_match = hit
         return answer
 
-    def go_to_violation(self) -> Answer:
+    def go_to_violation(self) -> CommandResult:
         """Go to the next violation, or to the last one if none follows. Raise `NotReached` if the run has none."""
         self.run.finish()
         if self.run.violation is None:
@@ -223,23 +223,23 @@ class ReadOnlyDebugger(Generic[RunT]):
             self.run.violation_step, format_violation(self.run.violation.check_name, self.run.violation.evidence)
         )
 
-    def _go_to_message(self, message_id: int) -> Answer:
+    def _go_to_message(self, message_id: int) -> CommandResult:
         message = self.run.find_message(message_id)
         if message is None:
             raise NotReached(self._no_message_text(message_id))
         end = message.received or message.lost
         if end is None:
             raise NotReached(f"m{message_id} is still in flight when the run ends")
-        return self._go_to_hit(
-            Hit(end.step, end.step - 1, render(describe_message_outcome(self.run.trace, message_id)), message_id)
+        return self._go_to_match(
+            Match(end.step, end.step - 1, render(describe_message_outcome(self.run.trace, message_id)), message_id)
         )
 
-    def _move(self, command: debug_commands.MoveBySteps) -> Answer:
+    def _move(self, command: debug_commands.MoveBySteps) -> CommandResult:
         if self.step + command.steps < 0:
             raise NotReached(f"cannot run 'back {-command.steps}' at step {self.step}: the run starts at step 0")
         return self._go_to_existing_step(self.step + command.steps)
 
-    def _continue(self, command: debug_commands.Continue) -> Answer:
+    def _continue(self, command: debug_commands.Continue) -> CommandResult:
         """Move forward by a duration, or to the end of the run."""
         position = (
             debug_commands.RunPosition("time", self.run.at_us(self.step) + command.duration_us)
@@ -259,33 +259,33 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     # ---- questions ----------------------------------------------------------------------------------------------
 
-    def _find(self, command: debug_commands.Find) -> Answer:
+    def _find(self, command: debug_commands.Find) -> CommandResult:
         """List the matches from the current step to the end of the run."""
-        hits = list(self.run.hits(command.pattern, self.step))
+        hits = list(self.run.find_matches(command.pattern, self.step))
         if not hits:
-            return self._answer_with(self._not_found_text(command.pattern))
+            return self._build_result(self._not_found_text(command.pattern))
         matches = [
             f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}"
             for hit in hits[:LISTED_MATCHES_MAX]
         ]
         more = [f"and {len(hits) - LISTED_MATCHES_MAX:,} more"] if len(hits) > LISTED_MATCHES_MAX else []
-        return self._answer_with(*matches, *more, hits=hits[:LISTED_MATCHES_MAX])
+        return self._build_result(*matches, *more, hits=hits[:LISTED_MATCHES_MAX])
 
-    def _why(self, command: debug_commands.Why) -> Answer:
+    def _why(self, command: debug_commands.Why) -> CommandResult:
         reasons = render_reasons(self.explain(command))
         if not reasons:
             raise NotReached(self._no_reason_text(command))
         width = len(str(max(reason.step for reason in reasons)))
-        return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
+        return self._build_result(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
         """Return the content of each line of a `why` answer, or [] if the run lacks what `command` asks about."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()
-        if command.message:
-            self.run.find_message(command.message)
-            return explain_message(trace, command.message)
+        if command.message_id:
+            self.run.find_message(command.message_id)
+            return explain_message(trace, command.message_id)
         if command.step is not None:
             if not self.run.advance_to(command.step):
                 raise NotReached(f"the run ends at step {self.run.steps_available:,}")
@@ -294,8 +294,8 @@ class ReadOnlyDebugger(Generic[RunT]):
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
             return explain_newest_match(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
-        if self._current_hit is not None and self._current_hit.stop_step < self._current_hit.step:
-            return explain_match(trace, self._current_hit)
+        if self._current_match is not None and self._current_match.stop_step < self._current_match.step:
+            return explain_match(trace, self._current_match)
         pattern = self._current_pattern
         if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
             nodes = tuple(dict.fromkeys(turn.node for turn in trace.turns_at(self.step)))
@@ -317,7 +317,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         proof = self._build_proof(first) if violation.check_name == first.check_name else []
         return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, proof)
 
-    def _build_proof(self, violation: ViolationEvidence) -> list[Witnessed]:
+    def _build_proof(self, violation: ReportedViolation) -> list[Witnessed]:
         """Convert the checker's observations to claims or, if it cites none, its witness lines."""
         observations = [
             Witnessed(self._step_of_observation(cited), cited.node, cited.text) for cited in violation.observations
@@ -330,8 +330,8 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _no_reason_text(self, command: debug_commands.Why) -> str:
         """Return the error text for a `why` command that has no answer."""
-        if command.message:
-            return self._no_message_text(command.message)
+        if command.message_id:
+            return self._no_message_text(command.message_id)
         if command.pattern is not None:
             step = self.step or self.run.steps_available
             gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)
@@ -339,7 +339,7 @@ class ReadOnlyDebugger(Generic[RunT]):
                 no_match = f"no match for '{command.pattern.text}' up to step {step}"
                 return f"{no_match}, but the trace is incomplete; {render(gaps[0])}"
             return f"no match for '{command.pattern.text}' up to step {step}{self._suggest_later_step(command.pattern)}"
-        return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
+        return f"step {self.step if command.step is None else command.step}: {NO_PROTOCOL_EVENT_TEXT}"
 
     def _no_message_text(self, message_id: int) -> str:
         """Return the error text for an id that does not belong to a message."""
@@ -356,42 +356,42 @@ class ReadOnlyDebugger(Generic[RunT]):
             suggestion = explainer.suggest_step(trace, pattern, self.run.nodes, self.step, self._extend_trace)
             if suggestion is not None:
                 return f". Try 'to {suggestion.step}': {suggestion.description}"
-        hit = next(self.run.hits(pattern, self.step), None)
+        hit = next(self.run.find_matches(pattern, self.step), None)
         return ", or later" if hit is None else f". Try 'to {hit.step}': {hit.text}"
 
     def _extend_trace(self) -> bool:
         """Simulate a batch of further steps. Return False if the run ends first."""
         return self.run.advance_to(self.run.steps_available + _SEARCH_BATCH_STEPS)
 
-    def _show(self, command: debug_commands.Show) -> Answer:
+    def _show(self, command: debug_commands.Show) -> CommandResult:
         self._check_nodes(command.nodes)
         members = self.run.nodes
         trace = self.run.trace
         nodes = resolve_targets(trace, command.nodes, members, self.step) if command.nodes else members
         if command.part in trace.protocols.state_fields:
-            return self._answer_with(*(self._field_text(node, command.part) for node in nodes))
+            return self._build_result(*(self._field_text(node, command.part) for node in nodes))
         if command.part:
-            return self._show_part(nodes, command.part)
+            return self._show_listing(nodes, command.part)
         states = [render(claim) for node in nodes for claim in build_node_status_claims(trace, node, self.step)]
-        return self._answer_with(*(states or ["no leader at this step"]))
+        return self._build_result(*(states or ["no leader at this step"]))
 
     def _field_text(self, node: NodeId, field: str) -> str:
         trace = self.run.trace
         value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
         return f"{node}  {field} {value}"
 
-    def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
+    def _show_listing(self, nodes: Sequence[NodeId], part: str) -> CommandResult:
         """Execute a command such as `show n1 log`, where "log" is the name of the listing."""
         trace = self.run.trace
         lines: list[str] = []
         reasons: list[Reason] = []
         for node in nodes:
-            listing = trace.protocols.parts[part].build_listing(trace, node, part, self.step)
+            listing = trace.protocols.explainer_by_listing[part].build_listing(trace, node, part, self.step)
             lines += [f"{node} {part}", *listing.lines]
             reasons += render_reasons(listing.claims)
-        return self._answer_with(*lines, reasons=reasons)
+        return self._build_result(*lines, reasons=reasons)
 
-    def _export(self, command: debug_commands.ExportSteps) -> Answer:
+    def _export(self, command: debug_commands.ExportSteps) -> CommandResult:
         self.run.finish()
         trace = self.run.trace
         steps = self.run.steps_available
@@ -403,12 +403,12 @@ class ReadOnlyDebugger(Generic[RunT]):
             raise UsageError(f"unsupported format {command.format!r} (choose from {', '.join(self.formats)})")
         export = self.formats[command.format](trace, first, last)
         if command.file == "-":
-            return self._answer_with(*export.document.splitlines())
+            return self._build_result(*export.document.splitlines())
         self._write(command.file, export.document.encode())
         notes = [f"  {note}" for note in export_hints(command.format, export)]
-        return self._answer_with(f"{command.file}: exported steps {first} to {last}", *notes)
+        return self._build_result(f"{command.file}: exported steps {first} to {last}", *notes)
 
-    handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         debug_commands.GoTo: _go_to_position,
         debug_commands.MoveBySteps: _move,
         debug_commands.Continue: _continue,

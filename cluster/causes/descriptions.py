@@ -19,7 +19,7 @@ from cluster.causes.claim_builders import (
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 _EVENTS_DESCRIBED_MAX: Final = 2  # the most protocol events that the description of one turn includes
@@ -48,7 +48,7 @@ def describe_loss(lost: LostMessage) -> str:
 
 def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the input of a turn."""
-    if turn.input_kind == RECORD:
+    if turn.input_kind == TRACE_STARTED:
         return f"{turn.node}'s trace begins"
     return rendering.format_input(build_turn_claim_without_trace(protocols, turn).input, turn.node)
 
@@ -64,7 +64,7 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
     If `subjects` is not empty, describe only the protocol events about those nodes, such as a suspicion of one of them.
     """
     protocols = trace.protocols
-    if turn.input_kind == RECORD:
+    if turn.input_kind == TRACE_STARTED:
         return describe_input(protocols, turn)
     handled = build_turn_claim_without_trace(protocols, turn, turn.trigger if trace.find_message(turn.trigger) else 0)
     events = [claim for claim in protocols.describe_events(turn) if not subjects or claim.subject_node in subjects]

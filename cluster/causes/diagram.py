@@ -17,12 +17,12 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from cluster.causes.diagram_rows import (
-    FAN,
-    FAULT,
-    GATHER,
+    BROADCAST,
+    EXTERNAL_EVENT,
+    LOCAL_EVENT,
     LOSS,
     MESSAGE,
-    NOTE,
+    RESPONSES,
     ROW_SPAN_MAX_US,
     DiagramRow,
     is_first_start,
@@ -32,7 +32,7 @@ from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
-from cluster.telemetry.input_kinds import RECORD, START, WAKE
+from cluster.telemetry.input_kinds import RESUMED, START, TRACE_STARTED
 from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
@@ -125,7 +125,7 @@ class _OpenRow:
                 tuple(self.turns),
                 tuple(self.events),
                 message_kind=self.message_kind,
-                early_role_changes=tuple(self._lifeline_steps.items()),
+                lifeline_steps=tuple(self._lifeline_steps.items()),
                 is_background=self.is_background,
                 is_collapsible=self.is_collapsible,
             )
@@ -212,14 +212,14 @@ class Diagram:
 
     def _add_local_event(self, turn: Turn) -> None:
         """Add a row for a turn that received no traced message, if the node did something notable in it."""
-        changes_role = turn.change("role") is not None and turn.input_kind not in (START, RECORD)
+        changes_role = turn.change("role") is not None and turn.input_kind not in (START, TRACE_STARTED)
         if (
             changes_role
             or turn.truncated_range is not None
-            or turn.input_kind == WAKE
+            or turn.input_kind == RESUMED
             or self.trace.protocols.describe_events(turn)
         ):
-            row = self._new_row(NOTE, turn.step, turn.at_us)
+            row = self._new_row(LOCAL_EVENT, turn.step, turn.at_us)
             row.turns.append(turn)
             self._row_of[turn.node] = row.index
 
@@ -240,7 +240,7 @@ class Diagram:
             key = _BroadcastKey(sent.step, sent.sender, sent.kind, content, is_collapsible)
         row = self._joinable_row(key, turn.at_us)
         if row is not None and self._preserves_causal_order(row, turn, sent, key):
-            row.kind = GATHER if kind.is_response else FAN
+            row.kind = RESPONSES if kind.is_response else BROADCAST
             self._extend_row(row, turn)
         else:
             row = self._joinable[key] = self._new_row(
@@ -298,10 +298,10 @@ class Diagram:
         row = self._rows[-1] if self._rows else None
         if (
             row is None
-            or row.kind != FAULT
+            or row.kind != EXTERNAL_EVENT
             or not (row.steps[0] == external_event.step or all(map(is_first_start, (*row.events, external_event))))
         ):
-            row = self._new_row(FAULT, external_event.step, external_event.event.at_us)
+            row = self._new_row(EXTERNAL_EVENT, external_event.step, external_event.event.at_us)
         row.add_step(external_event.step)
         row.events.append(external_event)
         if isinstance(external_event.event, ProcessChanged):

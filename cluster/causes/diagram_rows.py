@@ -18,11 +18,11 @@ from cluster.telemetry.turns import (
 
 # Row kinds.
 MESSAGE = "message"  # one message
-FAN = "fan"  # one broadcast, received by several nodes
-GATHER = "gather"  # similar responses to one node
+BROADCAST = "fan"  # one broadcast, received by several nodes
+RESPONSES = "gather"  # similar responses to one node
 LOSS = "loss"  # lost messages
-NOTE = "note"  # something that one node did without receiving a message
-FAULT = "fault"  # a fault, a process change or a violation
+LOCAL_EVENT = "note"  # something that one node did without receiving a message
+EXTERNAL_EVENT = "fault"  # a fault, a process change or a violation
 FOLD = "fold"  # a summary of collapsed rows
 HELD = "held"  # an undelivered message on which a live cluster has hit a breakpoint
 ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last message of a row
@@ -53,7 +53,7 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     message_kind: str = ""
     count_by_kind: tuple[tuple[str, int], ...] = ()
     lost_count: int = 0
-    early_role_changes: tuple[tuple[NodeId, int], ...] = ()
+    lifeline_steps: tuple[tuple[NodeId, int], ...] = ()
     is_background: bool = False
     is_collapsible: bool = False
 

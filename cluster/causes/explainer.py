@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 import msgspec
 
-from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.claims import Claim, InputHandled, MessageSummary
 from cluster.causes.message_kinds import MessageKind
 from cluster.causes.pattern_events import EventType
 from cluster.core.types import NodeId
@@ -112,7 +112,7 @@ class Explainer:
         """Return a key for the message's content. Only messages with equal keys can share a row in the diagram."""
         return None
 
-    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+    def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
         """Return `claim`, the generic description of `turn`, with protocol-specific details added."""
         return claim
 
@@ -133,7 +133,7 @@ class Explainer:
         """
         return None
 
-    def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+    def find_deferred_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Find the ids of the messages that `turn` decided to send, but that were sent in later turns."""
         return ()
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 
-from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.patterns import Match, Pattern, find_matches
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.types import Micros
@@ -56,6 +56,6 @@ class LoggedRun(ABC):
         """Return the message with the id `message_id`, or None if the trace has none."""
         return self.trace.find_message(message_id)
 
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+    def find_matches(self, pattern: Pattern, after: int) -> Iterator[Match]:
         """Yield the matches of a search pattern after step `after`."""
-        return find_hits(self.trace, pattern, after)
+        return find_matches(self.trace, pattern, after)

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from typing import Final
 
 from cluster.core.types import is_node_id, node_number
-from cluster.telemetry.traffic import CLIENTS
+from cluster.telemetry.traffic import ALL_CLIENTS
 
-OTHER_PARTICIPANTS: Final = (CLIENTS, "lin-kv", "seq-kv", "lww-kv", "lin-tso")
+OTHER_PARTICIPANTS: Final = (ALL_CLIENTS, "lin-kv", "seq-kv", "lww-kv", "lin-tso")
 _FIRST_OTHER_NUMBER: Final = 900  # above every node number
 
 

@@ -87,7 +87,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """
     start = line.column - 1
     if (
-        protocols.is_observed
+        protocols.has_user_nodes
         and line.next_word
         and not is_node(line.next_word)
         and not _is_event(line.next_word, protocols)

@@ -93,7 +93,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
         return (*self.subjects, *self.at_nodes, *self.sender, *self.receiver)
 
 
-class Hit(msgspec.Struct, frozen=True):
+class Match(msgspec.Struct, frozen=True):
     """One match of a pattern.
 
     Attributes:
@@ -107,7 +107,7 @@ class Hit(msgspec.Struct, frozen=True):
     step: int
     stop_step: int = msgspec.field(name="stand")
     text: str
-    message: int = msgspec.field(default=0, name="message")
+    message_id: int = msgspec.field(default=0, name="message")
 
 
 def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
@@ -133,7 +133,7 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
     return {event.name: event for event in (*own, *_COMMON_EVENTS)}
 
 
-def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+def find_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Match]:
     """Yield the matches after step `after_step`, oldest first."""
     # A search in message bodies matches both received and lost messages.
     if pattern.body_terms and not pattern.lost:
@@ -158,10 +158,10 @@ def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hi
                 yield _build_turn_match(trace, turn, pattern, stop_before=is_input)
 
 
-def find_matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
+def find_matching_turn(trace: RunTrace, pattern: Pattern, hit: Match) -> Turn | None:
     """Return the turn in which a match occurred, or None for a fault or a process change."""
-    if hit.message:
-        return trace.handling_turn(hit.message)
+    if hit.message_id:
+        return trace.handling_turn(hit.message_id)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
     return next(turn for turn in reversed(trace.turns_at(hit.step)) if _matches_turn(trace, turn, pattern))
@@ -176,25 +176,25 @@ def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def _find_received_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+def _find_received_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Match]:
     for turn in trace.turns_after(after_step):
         delivery = trace.find_message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _build_turn_match(trace, turn, pattern, stop_before=True)
 
 
-def _find_lost_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+def _find_lost_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Match]:
     for lost in trace.losses:
         delivery = trace.find_message(lost.number) if lost.step > after_step else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _build_loss_match(trace, lost, delivery.sent)
 
 
-def _build_loss_match(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
+def _build_loss_match(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Match:
     text = render(
         MessageLost(lost.step, summarize_message(trace.protocols, sent), lost.cause, responsible_fault_id(trace, lost))
     )
-    return Hit(lost.step, lost.step, text, sent.number)
+    return Match(lost.step, lost.step, text, sent.number)
 
 
 def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bool:
@@ -248,9 +248,9 @@ def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     return matches is not None and matches(turn, pattern)
 
 
-def _build_turn_match(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Hit:
+def _build_turn_match(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Match:
     message_id = turn.trigger if trace.find_message(turn.trigger) else 0
-    return Hit(turn.step, turn.step - stop_before, describe_turn(trace, turn, pattern.subjects), message_id)
+    return Match(turn.step, turn.step - stop_before, describe_turn(trace, turn, pattern.subjects), message_id)
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------
@@ -267,5 +267,5 @@ def _matches_external_event(trace: RunTrace, external_event: ExternalEvent, patt
     return event.kind in _PARTITION_KINDS if pattern.argument == PARTITION else pattern.argument in ("", str(event.id))
 
 
-def _build_external_event_match(external_event: ExternalEvent) -> Hit:
-    return Hit(external_event.step, external_event.step, describe_external_event(external_event))
+def _build_external_event_match(external_event: ExternalEvent) -> Match:
+    return Match(external_event.step, external_event.step, describe_external_event(external_event))

@@ -27,7 +27,7 @@ class ProtocolSet:
         explainer_by_listing: The explainer that offers each listing, such as "log" for `show n1 log`.
     """
 
-    is_observed = False
+    has_user_nodes = False
     causal_chain_turns_max = 0
 
     def __init__(self, *explainers: Explainer) -> None:
@@ -37,7 +37,7 @@ class ProtocolSet:
         self.state_fields = {field: initial for each in explainers for field, initial in each.state_fields.items()}
         self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
         self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
-        self.parts = {part: each for each in explainers for part in each.listing_names}
+        self.explainer_by_listing = {part: each for each in explainers for part in each.listing_names}
         self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
         self.counted_kinds = self._kinds_with(Prominence.COUNTED) | self.background_kinds
         self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}

@@ -28,7 +28,7 @@ class Reason(msgspec.Struct, frozen=True):
 
     step: int
     text: str
-    message: int = msgspec.field(default=0, name="message")
+    message_id: int = msgspec.field(default=0, name="message")
     claim: Claim | None = None
 
 

@@ -147,7 +147,7 @@ def describe_effect_list(effects: claims.Effects | None) -> str:
 
 
 @render.register
-def _render_handled(claim: claims.Handled) -> str:
+def _render_handled(claim: claims.InputHandled) -> str:
     phrases = list_effect_phrases(claim.effects)
     if isinstance(claim.input, claims.MessageInput) and claim.input.rejected:
         phrases.insert(0, "rejects it")

@@ -24,15 +24,15 @@ from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import (
     ExternalEvent,
     FieldChange,
     GapCause,
     LostMessage,
-    Record,
     SentMessage,
     TraceInterrupted,
+    TraceRecord,
     Turn,
     Value,
 )
@@ -85,7 +85,7 @@ class RunTrace:
         self._turns_of_node: dict[NodeId, list[Turn]] = {}
         self._processes: dict[NodeId, list[tuple[int, str]]] = {}  # step, and state from then on
 
-    def add(self, record: Record) -> None:
+    def add(self, record: TraceRecord) -> None:
         """Append and index the next turn, loss, external event or start of a gap."""
         if isinstance(record, LostMessage):
             self.losses.append(record)
@@ -118,15 +118,15 @@ class RunTrace:
         is_first = node not in self._turns_of_node
         # Turns can be missing although no gap is open: before any RECORD turn, and before a first turn that has durable
         # state from an earlier process.
-        if turn.input_kind == RECORD or (is_first and any(map(turn.change, self.protocols.durable_fields))):
+        if turn.input_kind == TRACE_STARTED or (is_first and any(map(turn.change, self.protocols.durable_fields))):
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
-        self._began_mid_run |= is_first and turn.input_kind == RECORD
+        self._began_mid_run |= is_first and turn.input_kind == TRACE_STARTED
         gaps = self._gaps.get(node)
         if gaps and gaps[-1].resumed_step is None:
             gaps[-1] = msgspec.structs.replace(gaps[-1], resumed_step=turn.step)
 
     def _add_turn(self, turn: Turn) -> None:
-        if turn.input_kind in (START, RECORD):
+        if turn.input_kind in (START, TRACE_STARTED):
             self._close_gap(turn)
         for index in self._indexes.values():
             index.add(turn)
@@ -145,7 +145,7 @@ class RunTrace:
         for changed in turn.changed:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
-    def index(self, kind: type[IndexT]) -> IndexT:
+    def protocol_index(self, kind: type[IndexT]) -> IndexT:
         """Return a protocol's own index of the turns, such as Raft's `LogReplay`. `Explainer.indexes` lists them."""
         return cast(IndexT, self._indexes[kind])
 
@@ -161,7 +161,7 @@ class RunTrace:
             last = self.turns_of(node, step)
             if last:
                 reports = self.protocols.snapshot_state(self, node, step)
-                trimmed.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
+                trimmed.add(Turn(step, last[-1].at_us, node, TRACE_STARTED, 0, Tick(), changed, (), (), reports))
             if last and (gap := self.gap_at(node, step)) is not None:
                 trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))
         records: list[Turn | TraceInterrupted] = [
@@ -333,7 +333,7 @@ class RunTrace:
         If a gap may hide that change, return the gap instead.
         """
         found = self._recorded_change_before(turn, field)
-        if found is not None and found.input_kind == RECORD:
+        if found is not None and found.input_kind == TRACE_STARTED:
             return self.find_gap(turn.node, found.step, turn.step) or self.gap_before(found)
         return self.find_gap(turn.node, 0 if found is None else found.step, turn.step) or found
 

@@ -7,7 +7,7 @@ from itertools import chain
 from typing import TypeVar
 
 from cluster.causes.trace import RunTrace
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 
 ReportT = TypeVar("ReportT")
@@ -27,7 +27,7 @@ def take_until_process_start(turns: Iterable[Turn]) -> Iterator[Turn]:
     """Yield one node's `turns`, given newest first, up to the one in which its process or its tracing started."""
     for turn in turns:
         yield turn
-        if turn.input_kind in (START, RECORD):
+        if turn.input_kind in (START, TRACE_STARTED):
             return
 
 

@@ -26,7 +26,7 @@ from cluster.causes.descriptions import describe_effects
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace
-from cluster.telemetry.input_kinds import DISK, RECORD
+from cluster.telemetry.input_kinds import DISK, TRACE_STARTED
 from cluster.telemetry.turns import SentMessage, Turn
 
 
@@ -60,7 +60,7 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
             yield claims.ChainCutOff(current.step)
             return
         yield build_turn_or_gap_claim(trace, current)
-        if current.input_kind == RECORD:
+        if current.input_kind == TRACE_STARTED:
             yield from build_node_status_claims(trace, current.node, current.step)
             return
         if (gap := trace.gap_at(current.node, current.step)) is not None:

@@ -11,7 +11,14 @@ from collections.abc import Iterator, Sequence
 from cluster.causes import claims
 from cluster.causes.claim_builders import build_external_event_claim
 from cluster.causes.claims import Claim
-from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Hit, Pattern, find_hits, find_matching_turn, resolve_targets
+from cluster.causes.patterns import (
+    ROLE_OR_LEADER_CHANGE,
+    Match,
+    Pattern,
+    find_matches,
+    find_matching_turn,
+    resolve_targets,
+)
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_message, explain_step, explain_turn
@@ -44,21 +51,21 @@ def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[Node
 
 
 def _find_causes_of_newest_match(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
-    newest: Hit | None = None
-    for hit in find_hits(trace, pattern, 0):
+    newest: Match | None = None
+    for hit in find_matches(trace, pattern, 0):
         if hit.step > step:
             break
         newest = hit
     if newest is None:
         return []
-    if newest.message and trace.handling_turn(newest.message) is None:  # it was lost
-        return explain_message(trace, newest.message)
+    if newest.message_id and trace.handling_turn(newest.message_id) is None:  # it was lost
+        return explain_message(trace, newest.message_id)
     turn = find_matching_turn(trace, pattern, newest)
     if turn is None:
         return [build_external_event_claim(external_event) for external_event in trace.events_at(newest.step)]
     return explain_turn(trace, turn)
 
 
-def explain_match(trace: RunTrace, hit: Hit) -> list[Claim]:
+def explain_match(trace: RunTrace, hit: Match) -> list[Claim]:
     """Explain a match that the caller has already found."""
-    return explain_message(trace, hit.message) if hit.message else explain_step(trace, hit.step)
+    return explain_message(trace, hit.message_id) if hit.message_id else explain_step(trace, hit.step)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from cluster.check.models import UNOBSERVABLE, State
+from cluster.check.models import UNOBSERVABLE, Value
 from cluster.check.operations import Operation
 
 Content = str
@@ -17,7 +17,7 @@ Content = str
 OBSERVED_CHARS_MAX = 1_000_000
 
 
-def to_content(value: State) -> Content:
+def to_content(value: Value) -> Content:
     """Return the content of a string or a list, or "" for an absent value."""
     if value is None or value == UNOBSERVABLE:
         return value or ""

@@ -16,7 +16,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 
-from cluster.check.models import State
+from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation
 
 # `(first_completion, last_invocation)` of a set of operations, as positions in the history. Set A must precede set B if
@@ -26,9 +26,9 @@ _EMPTY_SPAN = (NEVER, -1)
 _INITIAL_VALUE_SPAN = (-1, -1)  # the initial value precedes every operation
 
 
-def prove_linearizable(operations: Sequence[Operation], initial_value: State) -> bool:
+def prove_linearizable(operations: Sequence[Operation], initial_value: Value) -> bool:
     """Return True if the fast test proves the history linearizable from `initial_value`. False is inconclusive."""
-    writers: dict[State, Operation] = {}
+    writers: dict[Value, Operation] = {}
     for o in operations:
         if o.f != "read" and o.outcome != "fail":
             if o.value in writers or o.value == initial_value:
@@ -46,12 +46,12 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: State) ->
     chained_cas_count = 0
     for write in (None, *writes):
         value = initial_value if write is None else write.value
-        span = _INITIAL_VALUE_SPAN if write is None else (write.returned_at, write.invoked_at)
+        span = _INITIAL_VALUE_SPAN if write is None else (write.effective_by, write.invoked_at)
         chain = [span, reads.get(value, _EMPTY_SPAN)]
         while value in cas_by_expected:
             cas = cas_by_expected[value]
             value = cas.value
-            chain += ((cas.returned_at, cas.invoked_at), reads.get(value, _EMPTY_SPAN))
+            chain += ((cas.effective_by, cas.invoked_at), reads.get(value, _EMPTY_SPAN))
             chained_cas_count += 1
         block = _merge_spans(chain)
         if block is None:
@@ -60,14 +60,14 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: State) ->
     return chained_cas_count == len(cas_by_expected) and _can_be_ordered(blocks)
 
 
-def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
+def _spans_of_reads(operations: Iterable[Operation]) -> dict[Value, Span]:
     """Return the span of the successful reads of each value."""
-    first_completion: dict[State, int] = {}
-    invoked_at: dict[State, int] = {}
+    first_completion: dict[Value, int] = {}
+    invoked_at: dict[Value, int] = {}
     for o in operations:
         if o.f == "read" and o.outcome == "ok":
             value = o.value
-            returned_at = o.returned_at
+            returned_at = o.effective_by
             if returned_at < first_completion.get(value, NEVER):
                 first_completion[value] = returned_at
             invoked_at[value] = o.invoked_at  # operations are in invocation order
@@ -75,7 +75,7 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
 
 
 def _find_effective_mutations(
-    writers: Mapping[State, Operation], read_values: Iterable[State], initial_value: State
+    writers: Mapping[Value, Operation], read_values: Iterable[Value], initial_value: Value
 ) -> list[Operation] | None:
     """Return the writes and CAS operations that must have taken effect.
 
@@ -84,7 +84,7 @@ def _find_effective_mutations(
     """
     effective = [o for o in writers.values() if o.outcome == "ok"]
     observed_values = [*read_values, *(o.expect for o in effective if o.f == "cas")]
-    added: set[State] = set()
+    added: set[Value] = set()
     while observed_values:
         value = observed_values.pop()
         if value == initial_value:

@@ -23,8 +23,8 @@ import msgspec
 
 from cluster.check.append_content import may_contribute_to, to_content
 from cluster.check.initial_values import infer_initial_values
-from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableValues
-from cluster.check.models import UNOBSERVABLE, State, has_append, observed_value
+from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch, ReachableValues
+from cluster.check.models import UNOBSERVABLE, Value, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
@@ -46,11 +46,11 @@ class Excerpt(msgspec.Struct, frozen=True):
     """
 
     operations: tuple[Operation, ...]
-    initial_values: tuple[State, ...] | None
+    initial_values: tuple[Value, ...] | None
     omitted_writes: int = 0
 
 
-def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[State, ...] | None) -> Excerpt:
+def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[Value, ...] | None) -> Excerpt:
     """Return the excerpt of `history`, which is in invocation order, from `start_index` to the end.
 
     `initial_values` are the key's possible values at the start of the whole history. The excerpt keeps them only if
@@ -61,12 +61,12 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
     invoked_at = history[start_index].invoked_at
     recent = [o for o in history[start_index:] if o.affects_linearizability]
     pending = [
-        o for o in history[:start_index] if o.returned_at > invoked_at and o.f != "read" and o.affects_linearizability
+        o for o in history[:start_index] if o.effective_by > invoked_at and o.f != "read" and o.affects_linearizability
     ]
-    indeterminate = [o for o in pending if o.returned_at == NEVER]
-    others = [*recent, *(o for o in pending if o.returned_at != NEVER)]
+    indeterminate = [o for o in pending if o.effective_by == NEVER]
+    others = [*recent, *(o for o in pending if o.effective_by != NEVER)]
     needed = _find_observed_indeterminate(indeterminate, others, has_append([*indeterminate, *others]))
-    kept = [_with_unknown_outcome(o) for o in pending if o.returned_at != NEVER or o in needed]
+    kept = [_with_unknown_outcome(o) for o in pending if o.effective_by != NEVER or o in needed]
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
@@ -79,14 +79,14 @@ def drop_older_operations(history: Sequence[Operation], start_index: int) -> tup
     if begin <= 0:
         return list(history), 0
     # An older operation that was still in progress at the cutoff is kept, as an indeterminate one.
-    older = [_with_unknown_outcome(o) for o in history[:begin] if o.returned_at > history[begin].invoked_at]
+    older = [_with_unknown_outcome(o) for o in history[:begin] if o.effective_by > history[begin].invoked_at]
     return [*older, *history[begin:]], begin - len(older)
 
 
 def _with_unknown_outcome(operation: Operation) -> Operation:
     """Return an indeterminate copy of the operation."""
     indeterminate = copy(operation)
-    indeterminate.returned_at = NEVER
+    indeterminate.effective_by = NEVER
     indeterminate.outcome = operation.outcome and "info"
     return indeterminate
 
@@ -107,7 +107,7 @@ def _find_observed_indeterminate(
     return found
 
 
-def _find_producers(mutations: Iterable[Operation], values: set[State], has_appends: bool) -> list[Operation]:
+def _find_producers(mutations: Iterable[Operation], values: set[Value], has_appends: bool) -> list[Operation]:
     """Return the mutations that may have contributed to one of `values`. There are no false negatives."""
     if not has_appends:
         return [o for o in mutations if o.value in values]
@@ -116,7 +116,7 @@ def _find_producers(mutations: Iterable[Operation], values: set[State], has_appe
     return [o for o in mutations if any(may_contribute_to(o, content) for content in contents)]
 
 
-def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[State, ...]:
+def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[Value, ...]:
     """Return the initial values to try for an excerpt that may start with any value."""
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
     # Try each value that may have been observed before any overwrite. `UNOBSERVABLE` stands for all other values.
@@ -146,7 +146,7 @@ class BudgetedChecker:
                 else excerpt.initial_values
             )
             # With many indeterminate operations, searching for one linearization beats tracking all configurations.
-            if not self.has_appends and sum(o.returned_at == NEVER for o in excerpt.operations) <= _INDETERMINATE_MAX:
+            if not self.has_appends and sum(o.effective_by == NEVER for o in excerpt.operations) <= _INDETERMINATE_MAX:
                 register_checker = RegisterChecker(excerpt.operations, initial_values)
                 register_checker.run_to_completion()
                 self.steps_left -= register_checker.steps // 10
@@ -156,7 +156,7 @@ class BudgetedChecker:
         except SearchLimitExceeded:
             return None
 
-    def reachable_values(self, excerpt: Excerpt) -> tuple[list[State], list[State]]:
+    def reachable_values(self, excerpt: Excerpt) -> tuple[list[Value], list[Value]]:
         """Return the values that the key can hold during the excerpt, and the values that it can hold at the end.
 
         Both lists may be incomplete if the budget runs out.
@@ -178,7 +178,7 @@ class BudgetedChecker:
             value for value in traversal.final_values if value != UNOBSERVABLE
         ]
 
-    def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[State]) -> bool | None:
+    def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[Value]) -> bool | None:
         search = LinearizationSearch(graph, initial_values[0], initial_values[1:])
         result = search.advance(max(1, min(_STEPS_PER_CHECK_MAX, self.steps_left)))
         self.steps_left -= search.steps
@@ -189,7 +189,7 @@ class BudgetedChecker:
 
 
 def prove_stale_read(
-    history: Sequence[Operation], read_index: int, initial_values: tuple[State, ...] | None
+    history: Sequence[Operation], read_index: int, initial_values: tuple[Value, ...] | None
 ) -> Excerpt | None:
     """Return an excerpt that proves that `history[read_index]` is a stale read, or None if none is found.
 
@@ -219,7 +219,7 @@ def _find_earlier_mutations(history: Sequence[Operation], read_index: int) -> li
         if (
             operation.f != "read"
             and operation.outcome == "ok"
-            and operation.returned_at < history[read_index].invoked_at
+            and operation.effective_by < history[read_index].invoked_at
         ):
             found.append(index)
             if len(found) == _MISSED_MUTATIONS_MAX:

@@ -17,7 +17,7 @@ from cluster.check.initial_values import UNSTATED, infer_initial_values, normali
 from cluster.check.key_checker import KeyChecker
 from cluster.check.key_search import KeyResult
 from cluster.check.mixed_spellings import reject_mixed_spellings
-from cluster.check.models import State, normalize_values
+from cluster.check.models import Value, normalize_values
 from cluster.check.operations import Operation, Operations, Position
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
@@ -44,10 +44,10 @@ class KeyViolation(msgspec.Struct, frozen=True):
     """
 
     key: str
-    place: Position
+    position: Position
     operation: Operation
-    grows: bool
-    starts: tuple[State, ...] = (None,)
+    has_appends: bool
+    initial_values: tuple[Value, ...] = (None,)
 
 
 class HistoryResult(msgspec.Struct, frozen=True):
@@ -62,14 +62,14 @@ class HistoryResult(msgspec.Struct, frozen=True):
     """
 
     verdict: str
-    findings: tuple[KeyViolation, ...]
+    violations: tuple[KeyViolation, ...]
     undecided: dict[str, str]
     steps: int
-    first_values: dict[str, tuple[State, ...]] = {}
+    required_initial_values: dict[str, tuple[Value, ...]] = {}
 
 
 def check_history(
-    operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, on_progress: Progress | None = None
+    operations: Operations, steps_max: int = STEPS_MAX, initial: Value = None, on_progress: Progress | None = None
 ) -> HistoryResult:
     """Check every key of a history for linearizability.
 
@@ -91,7 +91,7 @@ def check_history(
     _run_round_robin(checkers, steps_max, on_progress)
     violations: list[KeyViolation] = []
     undecided: dict[str, str] = {}
-    required_initial_values: dict[str, tuple[State, ...]] = {}
+    required_initial_values: dict[str, tuple[Value, ...]] = {}
     for checker in checkers:
         result = checker.result
         assert result is not None
@@ -103,7 +103,7 @@ def check_history(
             undecided[checker.key] = result.unknown_reason
         elif result.verdict == OK and checker.initial_values[0] not in result.valid_initial_values:
             required_initial_values[checker.key] = result.valid_initial_values
-    violations.sort(key=lambda violation: violation.place)
+    violations.sort(key=lambda violation: violation.position)
     undecided |= {
         key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
         for key, values in required_initial_values.items()
@@ -118,7 +118,7 @@ def check_history(
     return HistoryResult(verdict, tuple(violations), undecided, steps, required_initial_values)
 
 
-def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyChecker:
+def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: Value) -> KeyChecker:
     """Create the checker of one key, with the stated initial value or else the inferred candidates."""
     normalize_values(operations, model)
     if initial != UNSTATED:
@@ -162,5 +162,5 @@ def _run_round_robin(checkers: list[KeyChecker], steps_max: int, on_progress: Pr
 
 def _build_violation(checker: KeyChecker, result: KeyResult) -> KeyViolation:
     position = result.violation_position
-    culprit = next(o for o in checker.operations if o.returned_at == position)
+    culprit = next(o for o in checker.operations if o.effective_by == position)
     return KeyViolation(checker.key, position, culprit, checker.has_appends, checker.initial_values)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.check.models import State, has_append
+from cluster.check.models import Value, has_append
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import SearchLimitExceeded
 
@@ -18,7 +18,7 @@ from cluster.check.search import SearchLimitExceeded
 # - `first_pending`: the index of the first successful operation that is not linearized yet.
 # - `done_ahead`: bit `i` is set if the successful operation `first_pending + i` is linearized.
 # - `done_indeterminate`: bit `i` is set if the indeterminate operation `i` is linearized.
-SearchNode = tuple[State, int, int, int]
+SearchNode = tuple[Value, int, int, int]
 
 # Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
 # concurrency 10 over a million gives 10 million, which take 80 MB.
@@ -36,8 +36,8 @@ class IndexedHistory:
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
-        self.successful = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.returned_at)
-        self.indeterminate = [o for o in operations if o.affects_linearizability and o.returned_at == NEVER]
+        self.successful = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.effective_by)
+        self.indeterminate = [o for o in operations if o.affects_linearizability and o.effective_by == NEVER]
         self.has_appends = has_append(operations)
         self.observers = [index for index, o in enumerate(self.successful) if o.f in ("read", "cas")]
         self.open_reads: list[list[int]] = []
@@ -53,13 +53,13 @@ class IndexedHistory:
         for index, operation in enumerate(successful):
             while (
                 invoked_count < len(by_invocation)
-                and successful[by_invocation[invoked_count]].invoked_at < operation.returned_at
+                and successful[by_invocation[invoked_count]].invoked_at < operation.effective_by
             ):
                 in_progress[by_invocation[invoked_count]] = None
                 invoked_count += 1
             while (
                 indeterminate_count < len(self.indeterminate)
-                and self.indeterminate[indeterminate_count].invoked_at < operation.returned_at
+                and self.indeterminate[indeterminate_count].invoked_at < operation.effective_by
             ):
                 indeterminate_count += 1
             overlap_count += len(in_progress)

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from cluster.check.append_content import to_content
 from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value
-from cluster.check.models import EMPTY_VALUES, State, has_append, observed_value
+from cluster.check.models import EMPTY_VALUES, Value, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import SearchLimitExceeded
 from cluster.core.errors import UsageError
@@ -23,7 +23,7 @@ UNSTATED = "\1"
 INITIAL_VALUES_MAX = 64
 
 
-def parse_initial_value(text: str) -> State:
+def parse_initial_value(text: str) -> Value:
     """Return the canonical EDN text of an initial value in JSON or EDN. Raise `UsageError` if it is invalid."""
     try:
         value = parse_single_value(text)
@@ -36,7 +36,7 @@ def parse_initial_value(text: str) -> State:
     return None if value is None else edn_text(value)
 
 
-def normalize_initial_value(value: State, operations: Sequence[Operation], model: str) -> State:
+def normalize_initial_value(value: Value, operations: Sequence[Operation], model: str) -> Value:
     """Normalize a stated initial value as `models.normalize_values` does for operations.
 
     Raise `UsageError` if the key has appends and the value's type (list or string) does not match them.
@@ -54,16 +54,18 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
     return None if model == "kv" and value == '""' and not writes_empty_string else value
 
 
-def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[State, ...]:
+def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[Value, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
     Set `is_excerpt` if `operations` are only a part of a longer history.
     """
     has_appends = has_append(operations)
-    found: dict[State, None] = {None: None}
+    found: dict[Value, None] = {None: None}
     for observer in _early_observations(operations):
         observed = observed_value(observer)
-        for value in _values_before_appends(observed, observer.returned_at, operations) if has_appends else (observed,):
+        for value in (
+            _values_before_appends(observed, observer.effective_by, operations) if has_appends else (observed,)
+        ):
             # Except in an excerpt, skip a value that a failed write tried to store before it was first observed.
             # Otherwise, a failed write that took effect would be mistaken for the initial value.
             if value not in found and (is_excerpt or not _comes_from_failed_write(value, operations)):
@@ -77,23 +79,23 @@ def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
     """Return the reads and CAS operations that may have observed the initial value, one per value, earliest first."""
     overwrites = [o for o in operations if o.f not in ("read", "append")]
     first_invoked_at = min((o.invoked_at for o in overwrites), default=NEVER)
-    first_returned_at = min((o.returned_at for o in overwrites if o.outcome == "ok"), default=NEVER)
+    first_returned_at = min((o.effective_by for o in overwrites if o.outcome == "ok"), default=NEVER)
     # An operation that was invoked after a successful write or CAS returned cannot observe the initial value.
     early = [
         o
         for o in operations
         if o.invoked_at < first_returned_at and (o.f == "cas" or (o.f == "read" and o.outcome == "ok"))
     ]
-    early.sort(key=lambda o: o.returned_at)
-    if early and early[0].returned_at < first_invoked_at:
+    early.sort(key=lambda o: o.effective_by)
+    if early and early[0].effective_by < first_invoked_at:
         return early[:1]  # it returned before any write or CAS started, so it determines the initial value
-    distinct: dict[State, Operation] = {}
+    distinct: dict[Value, Operation] = {}
     for observer in early:
         distinct.setdefault(observed_value(observer), observer)
     return distinct.values()
 
 
-def _values_before_appends(observed: State, before_position: int, operations: Sequence[Operation]) -> Iterator[State]:
+def _values_before_appends(observed: Value, before_position: int, operations: Sequence[Operation]) -> Iterator[Value]:
     """Yield `observed`, then each shorter value that appends may have extended to it.
 
     Only the appends that were invoked before `before_position`, an index in the history, are considered.
@@ -111,18 +113,18 @@ def _values_before_appends(observed: State, before_position: int, operations: Se
                 left.append(at - length)
 
 
-def _value_with_content(content: str, example: State) -> State:
+def _value_with_content(content: str, example: Value) -> Value:
     """Wrap `content` in quotes or brackets, as `example` is. This is the inverse of `to_content`."""
     if not content or example is None:
         return None
     return f"[{content[:-1]}]" if example[0] == "[" else f'"{content}"'
 
 
-def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> bool:
+def _comes_from_failed_write(value: Value, operations: Sequence[Operation]) -> bool:
     """Return whether a failed write or append may have produced `value` before it was first observed."""
     first_seen = min(
         (
-            o.returned_at
+            o.effective_by
             for o in operations
             if o.outcome == "ok" and o.f in ("read", "cas") and observed_value(o) == value
         ),

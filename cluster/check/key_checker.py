@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from cluster.check.distinct_values import prove_linearizable
 from cluster.check.key_search import KeyResult, KeySearch
-from cluster.check.models import State, has_append
+from cluster.check.models import Value, has_append
 from cluster.check.operations import Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
@@ -33,7 +33,7 @@ class KeyChecker:
         self,
         key: str,
         operations: Sequence[Operation],
-        initial_values: Sequence[State] = (None,),
+        initial_values: Sequence[Value] = (None,),
         inference_error: str = "",
     ) -> None:
         self.key = key

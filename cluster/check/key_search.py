@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
-from cluster.check.models import State
+from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
+from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation, Position, history_prefix
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.unwritten_values import find_observer_of_unwritten_value
@@ -29,22 +29,22 @@ class KeyResult(NamedTuple):
 
     verdict: str
     violation_position: Position = NEVER
-    valid_initial_values: tuple[State, ...] = ()
+    valid_initial_values: tuple[Value, ...] = ()
     unknown_reason: str = ""
 
 
 class KeySearch:
     """The resumable search of one key. Call `advance` until it returns a result. `steps` is the work done so far."""
 
-    def __init__(self, operations: Sequence[Operation], initial_values: tuple[State, ...]) -> None:
+    def __init__(self, operations: Sequence[Operation], initial_values: tuple[Value, ...]) -> None:
         self._operations = operations
         self._initial_values = initial_values
         self._untried_initial_values = list(initial_values)
-        self._valid_initial_values: tuple[State, ...] = ()
+        self._valid_initial_values: tuple[Value, ...] = ()
         self._locator = ViolationLocator(operations, initial_values)
         # Observing a value that was never written is a violation, so only the history before it needs to be searched.
         culprit = find_observer_of_unwritten_value(operations, initial_values)
-        self._known_violation_at = NEVER if culprit is None else culprit.returned_at
+        self._known_violation_at = NEVER if culprit is None else culprit.effective_by
         self._graph: LinearizationGraph | None = None
         self._search: LinearizationSearch | None = None
         self._blocked_at = -1

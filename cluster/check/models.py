@@ -11,19 +11,19 @@ from collections.abc import Iterable, Sequence
 from cluster.check.formats.entry import Malformed
 from cluster.check.operations import Operation
 
-State = str | None
+Value = str | None
 # For a key with appends, these values are the same as absent.
 EMPTY_VALUES = ('""', "[]")
 # A placeholder for any value that no remaining read or CAS can observe. It is not valid EDN, so no value equals it.
 UNOBSERVABLE = "\0"
 
 
-def can_take_effect(mutation: Operation, current: State) -> bool:
+def can_take_effect(mutation: Operation, current: Value) -> bool:
     """Return False if `mutation` is a CAS that expects a value other than `current`."""
     return mutation.f != "cas" or mutation.expect == current
 
 
-def apply_mutation(mutation: Operation, current: State) -> State:
+def apply_mutation(mutation: Operation, current: Value) -> Value:
     """Return the key's value after a write, CAS or append that can take effect."""
     if mutation.f != "append":
         return mutation.value
@@ -36,7 +36,7 @@ def apply_mutation(mutation: Operation, current: State) -> State:
     return current[:-1] + separator + piece[1:]
 
 
-def observed_value(operation: Operation) -> State:
+def observed_value(operation: Operation) -> Value:
     """Return the value that a read returned or a CAS expected."""
     return operation.value if operation.f == "read" else operation.expect
 

@@ -14,7 +14,7 @@ from collections.abc import Collection
 
 from cluster.check.append_content import OBSERVED_CHARS_MAX, Content, to_content
 from cluster.check.indexed_history import IndexedHistory
-from cluster.check.models import State, observed_value
+from cluster.check.models import Value, observed_value
 from cluster.check.operations import NEVER
 
 
@@ -30,7 +30,7 @@ class Observability:
                 self._last_observers[self._lookup_key(observed_value(operation))] = index
         self._sorted_keys = sorted(self._last_observers)
 
-    def is_observable(self, value: State, from_index: int) -> bool:
+    def is_observable(self, value: Value, from_index: int) -> bool:
         """Return whether an operation at `from_index` or later can observe `value`, or an extension of it."""
         key = self._lookup_key(value)
         if not self._history.has_appends:
@@ -62,10 +62,10 @@ class Observability:
                 lifetimes.append(NEVER)
         return lifetimes
 
-    def _lookup_key(self, value: State) -> str:
+    def _lookup_key(self, value: Value) -> str:
         return to_content(value) if self._history.has_appends else value or ""
 
-    def _find_last_observer_of_value(self, value: State) -> int:
+    def _find_last_observer_of_value(self, value: Value) -> int:
         """Return the index of the last observer of `value` or of an extension of it, or -1."""
         key = self._lookup_key(value)
         if not self._history.has_appends:

@@ -68,9 +68,9 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     key: str
     node: str
     invoked_ns: int | None
-    returned_ns: int | None = None
+    completed_ns: int | None = None
     completed_at: Position = NEVER
-    returned_at: Position = NEVER
+    effective_by: Position = NEVER
     outcome: str = ""
     value: str | None = None
     expect: str | None = None
@@ -86,13 +86,13 @@ class Operation(msgspec.Struct, gc=False, eq=False):
             return self
         pending = copy(self)
         pending.completed_at = NEVER
-        pending.returned_at = NEVER
+        pending.effective_by = NEVER
         pending.outcome = ""
         return pending
 
     def __repr__(self) -> str:
         expected = f"{self.expect} → " if self.expect else ""
-        return f"{self.name} {expected}{self.value} [{self.invoked_at}, {self.returned_at}] {self.outcome}"
+        return f"{self.name} {expected}{self.value} [{self.invoked_at}, {self.effective_by}] {self.outcome}"
 
 
 def history_prefix(operations: Iterable[Operation], position: Position) -> list[Operation]:
@@ -287,11 +287,11 @@ class _OperationBuilder:
 
     def _record_completion(self, operation: Operation, entry: HistoryEntry) -> None:
         operation.outcome = entry.kind
-        operation.returned_ns = entry.time_ns
+        operation.completed_ns = entry.time_ns
         operation.node = entry.node or operation.node
         operation.completed_at = self._position
         if entry.kind != "info":
-            operation.returned_at = self._position
+            operation.effective_by = self._position
         # A completion without a key belongs to the key of its invocation.
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(

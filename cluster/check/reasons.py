@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.check.append_content import to_content
 from cluster.check.history_checker import KeyViolation
-from cluster.check.models import State, observed_value
+from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operation
 
 
@@ -37,7 +37,7 @@ class Reason(msgspec.Struct, frozen=True):
     """Why the culprit cannot have observed `value`. `operation` is the other operation involved, if there is one."""
 
     kind: ReasonKind
-    value: State
+    value: Value
     operation: Operation | None = None
 
     @property
@@ -56,9 +56,9 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof:
         return None
     value = observed_value(culprit)
     writers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
-    before = [o for o in writers if o.invoked_at < culprit.returned_at]
-    if value in violation.starts or any(o.outcome != "fail" for o in before):
-        if violation.grows:
+    before = [o for o in writers if o.invoked_at < culprit.effective_by]
+    if value in violation.initial_values or any(o.outcome != "fail" for o in before):
+        if violation.has_appends:
             return None
         effective = [o for o in before if o.outcome != "fail"]
         return _find_overwrite(culprit, value, effective, proof) or _find_initial_value_conflict(
@@ -66,7 +66,7 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof:
         )
     if before:
         return Reason(ReasonKind.WRITE_FAILED, value, before[-1])
-    if violation.grows:
+    if violation.has_appends:
         return None
     return Reason(ReasonKind.WRITTEN_LATER, value, writers[0]) if writers else Reason(ReasonKind.NEVER_WRITTEN, value)
 
@@ -88,20 +88,20 @@ def _find_initial_value_conflict(
 def _needs_initial_value(observer: Operation, operations: Sequence[Operation]) -> bool:
     """Return whether `observer` observed a value that no write explains, and that must thus be the initial value."""
     writes = (o for o in operations if o.number != observer.number and o.f != "read" and o.outcome != "fail")
-    return not any(o.invoked_at < observer.returned_at and o.value == observed_value(observer) for o in writes)
+    return not any(o.invoked_at < observer.effective_by and o.value == observed_value(observer) for o in writes)
 
 
-def _may_have_written(operation: Operation, value: State) -> bool:
+def _may_have_written(operation: Operation, value: Value) -> bool:
     if operation.f == "append":
         return to_content(operation.value) in to_content(value)
     return operation.value == value
 
 
 def _find_overwrite(
-    culprit: Operation, value: State, writers: Sequence[Operation], proof: Sequence[Operation]
+    culprit: Operation, value: Value, writers: Sequence[Operation], proof: Sequence[Operation]
 ) -> Reason | None:
     """Find a write or CAS that replaced `value` after all its `writers` completed and before the culprit began."""
-    last_written_at = max((o.returned_at for o in writers), default=-1)
+    last_written_at = max((o.effective_by for o in writers), default=-1)
     mutations = [o for o in proof if o.f != "read" and o.outcome == "ok" and o.value != value]
-    later = [o for o in mutations if o.invoked_at > last_written_at and o.returned_at < culprit.invoked_at]
+    later = [o for o in mutations if o.invoked_at > last_written_at and o.effective_by < culprit.invoked_at]
     return Reason(ReasonKind.OVERWRITTEN, value, later[0]) if later else None

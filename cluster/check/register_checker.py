@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from cluster.check.bounds import Bounds
 from cluster.check.incremental_checker import IncrementalChecker
-from cluster.check.models import State
+from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_operations import RegisterOp
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
@@ -35,7 +35,7 @@ class RegisterChecker:
         valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 
-    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> None:
+    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[Value] = (None,)) -> None:
         key = operations[0].key if operations else ""
         self._candidates = [
             _Candidate((value,), IncrementalChecker(key, _BOUNDS_OF_FINISHED_HISTORY, value))
@@ -68,7 +68,7 @@ class RegisterChecker:
         )
 
     @property
-    def valid_initial_values(self) -> tuple[State, ...]:
+    def valid_initial_values(self) -> tuple[Value, ...]:
         return tuple(value for candidate in self._candidates for value in candidate.initial_values)
 
     def advance(self, budget: int) -> None:
@@ -188,13 +188,13 @@ class RegisterChecker:
 class _Candidate(NamedTuple):
     """A checker and the initial value that it assumes, or several values after a merge."""
 
-    initial_values: tuple[State, ...]
+    initial_values: tuple[Value, ...]
     checker: IncrementalChecker
 
 
-def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
+def _find_last_observations(operations: Sequence[Operation]) -> dict[Value, int]:
     """Map each value to the last position at which an operation may depend on the register having held it."""
-    last: dict[State, int] = {}
+    last: dict[Value, int] = {}
     cas_candidates: list[Operation] = []
     for o in operations:
         if o.f != "write":

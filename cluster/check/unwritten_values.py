@@ -13,17 +13,17 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from cluster.check.append_content import OBSERVED_CHARS_MAX, to_content
-from cluster.check.models import State, has_append, observed_value
+from cluster.check.models import Value, has_append, observed_value
 from cluster.check.operations import Operation, Position
 
 # Converts a value to the text that is compared. For a key with appends, it removes the enclosing quotes or brackets.
-ToText = Callable[[State], str]
+ToText = Callable[[Value], str]
 
 
 class _WrittenValues:
     """An index of the values that were written or appended to one key, with the position of each invocation."""
 
-    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State], to_text: ToText) -> None:
+    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[Value], to_text: ToText) -> None:
         self._first_write_at: dict[str, int] = dict.fromkeys(map(to_text, initial_values), -1)
         self._appends_at: dict[str, list[int]] = {}
         for operation in operations:
@@ -70,7 +70,7 @@ class _WrittenValues:
 
 
 def find_observer_of_unwritten_value(
-    operations: Sequence[Operation], initial_values: Sequence[State] = (None,)
+    operations: Sequence[Operation], initial_values: Sequence[Value] = (None,)
 ) -> Operation | None:
     """Return the first successful read or CAS that observed an unwritten value, or None if none is found.
 
@@ -79,17 +79,21 @@ def find_observer_of_unwritten_value(
     to_text = to_content if has_append(operations) else _to_plain_text
     written = _WrittenValues(sorted(operations, key=lambda o: o.invoked_at), initial_values, to_text)
     observers = sorted(
-        (o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.returned_at
+        (o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.effective_by
     )
     texts = [to_text(observed_value(o)) for o in observers]
     if sum(map(len, texts)) > OBSERVED_CHARS_MAX:
         return None
     return next(
-        (o for o, text in zip(observers, texts, strict=True) if not written.may_have_been_written(text, o.returned_at)),
+        (
+            o
+            for o, text in zip(observers, texts, strict=True)
+            if not written.may_have_been_written(text, o.effective_by)
+        ),
         None,
     )
 
 
-def _to_plain_text(value: State) -> str:
+def _to_plain_text(value: Value) -> str:
     """Return a value unchanged, or "" if the key is absent."""
     return value or ""

@@ -11,8 +11,8 @@ from bisect import bisect_left
 from collections.abc import Sequence
 
 from cluster.check.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
-from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
-from cluster.check.models import State, has_append
+from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
+from cluster.check.models import Value, has_append
 from cluster.check.operations import Operation, Position, history_prefix
 from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
 
@@ -25,7 +25,7 @@ _EXCERPTS_MAX = 100  # the most excerpts that are checked in one attempt
 class ViolationLocator:
     """Locates a violation in the operations of one key, which may have started with any of `initial_values`."""
 
-    def __init__(self, operations: Sequence[Operation], initial_values: tuple[State, ...]) -> None:
+    def __init__(self, operations: Sequence[Operation], initial_values: tuple[Value, ...]) -> None:
         self._operations = operations
         self._initial_values = initial_values
         self._is_long = len(operations) > _SHORT_HISTORY_OPERATIONS_MAX
@@ -37,7 +37,7 @@ class ViolationLocator:
         """
         # The prefix that ends at `blocked_position` may still be linearizable, because operations that complete later
         # count as pending in it. Longer prefixes are therefore tried too.
-        ends = {o.returned_at for o in self._operations if o.outcome in ("ok", "fail")}
+        ends = {o.effective_by for o in self._operations if o.outcome in ("ok", "fail")}
         positions = sorted(position for position in ends if blocked_position <= position < end_position)
         if self._is_long:
             # If the excerpts are inconclusive, report the completion that the search could not pass.
@@ -58,7 +58,7 @@ class ViolationLocator:
         """
         if not self._is_long:
             return None
-        ends = sorted(o.returned_at for o in self._operations if o.outcome == "ok" and o.returned_at >= position)
+        ends = sorted(o.effective_by for o in self._operations if o.outcome == "ok" and o.effective_by >= position)
         return self._check_excerpts(position, ends)
 
     def _check_excerpts(self, near: Position, ends: Sequence[Position]) -> Position | None:
@@ -69,7 +69,7 @@ class ViolationLocator:
         checker = BudgetedChecker(has_append(self._operations))
         for end in ends[:_EXCERPTS_MAX]:
             prefix = history_prefix(nearby, end)
-            last = next((n for n, o in enumerate(prefix) if o.returned_at == end), -1)
+            last = next((n for n, o in enumerate(prefix) if o.effective_by == end), -1)
             if not checker.has_appends and last >= 0 and prove_stale_read(prefix, last, initial_values):
                 return end
             excerpt = build_excerpt(prefix, len(prefix) - _EXCERPT_OPERATIONS, initial_values)

@@ -30,7 +30,7 @@ from cluster.check.excerpt import (
     prove_stale_read,
 )
 from cluster.check.history_checker import KeyViolation
-from cluster.check.models import State, observed_value
+from cluster.check.models import Value, observed_value
 from cluster.check.operations import NEVER, Operation, history_prefix
 from cluster.check.reasons import Reason, ReasonKind, find_reason
 from cluster.check.search import SearchLimitExceeded
@@ -58,7 +58,7 @@ class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
     invoked_at: int
     returned_at: int | None
     is_culprit: bool
-    possible_values: tuple[State, ...] | None
+    possible_values: tuple[Value, ...] | None
     has_more_values: bool = False
 
 
@@ -74,7 +74,7 @@ class Witness(msgspec.Struct, frozen=True):
     """
 
     key: str
-    value_before: State
+    value_before: Value
     omitted_count: int
     operations: tuple[WitnessOperation, ...]
     reason: Reason | None = None
@@ -83,7 +83,7 @@ class Witness(msgspec.Struct, frozen=True):
 
 def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> Witness:
     """Build the witness of a violation from all operations on its key."""
-    history = history_prefix(operations, violation.place)
+    history = history_prefix(operations, violation.position)
     culprit = violation.operation
     kept = _find_proof(violation, history, culprit)
     numbers = {o.number for o in kept or _last_operations(history, culprit)} | {culprit.number}
@@ -94,7 +94,7 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
         history, next(index for index, o in enumerate(history) if o.number in numbers)
     )
     indexes = [index for index, o in enumerate(nearby) if o.number in numbers]
-    checker = BudgetedChecker(violation.grows)
+    checker = BudgetedChecker(violation.has_appends)
     try:
         value_before = _find_value_before(nearby, indexes[0], [nearby[index] for index in indexes], violation, checker)
     except SearchLimitExceeded:
@@ -117,7 +117,7 @@ def _build_witness_operation(
     operation = nearby[index]
     returned_at = None if operation.completed_at == NEVER or operation.outcome == "info" else operation.completed_at
     is_observer = operation.f in ("read", "cas") and operation.outcome == "ok"
-    possible_values: tuple[State, ...] | None = None
+    possible_values: tuple[Value, ...] | None = None
     has_more_values = False
     if is_observer:
         try:
@@ -143,13 +143,13 @@ def _build_witness_operation(
 def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
     """Return a proof of the violation, or None if none is found within the budget."""
     at = next(index for index, o in enumerate(history) if o is culprit)
-    if not violation.grows and culprit.outcome == "ok":
-        excerpt = prove_stale_read(history, at, violation.starts)
+    if not violation.has_appends and culprit.outcome == "ok":
+        excerpt = prove_stale_read(history, at, violation.initial_values)
         if excerpt is not None:
             return _shrink_proof(excerpt, culprit, BudgetedChecker(has_appends=False))
-    checker = BudgetedChecker(violation.grows)
+    checker = BudgetedChecker(violation.has_appends)
     for size in _EXCERPT_SIZES:
-        excerpt = build_excerpt(history, at - size, violation.starts)
+        excerpt = build_excerpt(history, at - size, violation.initial_values)
         if checker.is_linearizable(excerpt) is False:
             return _shrink_proof(excerpt, culprit, checker)
         if at <= size:
@@ -159,7 +159,7 @@ def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: 
 
 def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[Operation]:
     """Return the culprit and the last few operations that returned before it was invoked."""
-    earlier = [o for o in history if o.affects_linearizability and o.returned_at < culprit.invoked_at][
+    earlier = [o for o in history if o.affects_linearizability and o.effective_by < culprit.invoked_at][
         -_UNPROVEN_CONTEXT_OPERATIONS:
     ]
     return [*earlier, culprit]
@@ -194,22 +194,22 @@ def _find_value_before(
     witness_operations: Sequence[Operation],
     violation: KeyViolation,
     checker: BudgetedChecker,
-) -> State:
+) -> Value:
     """Return a value that the key could hold before the witness's first operation, `nearby[first_index]`."""
     # Prefer a value that an operation of the witness observes.
     wanted = [observed_value(o) for o in witness_operations if o.f in ("read", "cas")]
     if first_index == 0:
         return _choose_initial_value(
-            [value for value in wanted if value in violation.starts], witness_operations, violation, checker
+            [value for value in wanted if value in violation.initial_values], witness_operations, violation, checker
         )
     invoked_at = nearby[first_index].invoked_at
     # Operations that failed later had no effect, even though they were still pending at this position.
     earlier = history_prefix([o for o in nearby[:first_index] if o.outcome != "fail"], invoked_at - 1)
-    excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.starts)
+    excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.initial_values)
     probe = copy(nearby[first_index])
     probe.f = "read"
     probe.outcome = "ok"
-    probe.returned_at = invoked_at + 1
+    probe.effective_by = invoked_at + 1
     probe.completed_at = invoked_at + 1
     others = [value for value in _candidate_values(excerpt.operations, probe, excerpt, checker) if value not in wanted]
     values = _observable_values((*wanted, *reversed(others)), excerpt.operations, probe, excerpt, checker)
@@ -218,31 +218,31 @@ def _find_value_before(
 
 
 def _choose_initial_value(
-    candidates: Sequence[State],
+    candidates: Sequence[Value],
     witness_operations: Sequence[Operation],
     violation: KeyViolation,
     checker: BudgetedChecker,
-) -> State:
+) -> Value:
     """Choose the initial value to display, preferring one that is consistent with all operations but the culprit."""
     others = tuple(
         o for o in witness_operations if o.affects_linearizability and o.number != violation.operation.number
     )
     consistent = (value for value in candidates if checker.is_linearizable(Excerpt(others, (value,))))
-    return next(consistent, candidates[0] if candidates else violation.starts[0])
+    return next(consistent, candidates[0] if candidates else violation.initial_values[0])
 
 
-def _last_successful_value(earlier: Sequence[Operation]) -> State:
+def _last_successful_value(earlier: Sequence[Operation]) -> Value:
     """Return the value of the last successful operation other than an append."""
     return next((o.value for o in reversed(earlier) if o.outcome == "ok" and o.f != "append"), None)
 
 
 def _find_possible_values(
     nearby: Sequence[Operation], index: int, violation: KeyViolation, checker: BudgetedChecker
-) -> tuple[tuple[State, ...], bool]:
+) -> tuple[tuple[Value, ...], bool]:
     """Return the values that `nearby[index]` could have observed, and whether the list is incomplete."""
     operation = nearby[index]
     excerpt = build_excerpt(
-        history_prefix(nearby, operation.returned_at), index - _SURROUNDING_OPERATIONS, violation.starts
+        history_prefix(nearby, operation.effective_by), index - _SURROUNDING_OPERATIONS, violation.initial_values
     )
     others = [o for o in excerpt.operations if o.number != operation.number]
     found = list(
@@ -256,8 +256,8 @@ def _find_possible_values(
 
 
 def _observable_values(
-    values: Iterable[State], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
-) -> Iterator[State]:
+    values: Iterable[Value], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
+) -> Iterator[Value]:
     """Yield each of `values` that the read or CAS `probe` could observe in a history with the operations `others`.
 
     This modifies `probe`, so pass a copy. Raise `SearchLimitExceeded` if the budget runs out.
@@ -276,22 +276,22 @@ def _observable_values(
 
 def _candidate_values(
     others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
-) -> Iterable[State]:
+) -> Iterable[Value]:
     """Return the values that the key may hold while `operation` runs."""
     if checker.has_appends:
         return checker.reachable_values(Excerpt(tuple(others), excerpt.initial_values))[0]
     mutations = [o for o in others if o.f != "read"]
     # A value is overwritten if its write completed before another mutation that completed before `operation` started.
     covered = max(
-        (o.invoked_at for o in mutations if o.outcome == "ok" and o.returned_at < operation.invoked_at), default=-1
+        (o.invoked_at for o in mutations if o.outcome == "ok" and o.effective_by < operation.invoked_at), default=-1
     )
-    values = dict.fromkeys(o.value for o in mutations if o.returned_at > covered)
+    values = dict.fromkeys(o.value for o in mutations if o.effective_by > covered)
     if covered < 0:
         values |= dict.fromkeys(excerpt.initial_values or [observed_value(o) for o in others if o.f != "write"])
     return values
 
 
-def _value_sort_key(value: State) -> tuple[int, int, str]:
+def _value_sort_key(value: Value) -> tuple[int, int, str]:
     """Return a sort key that orders absent first, then integers, then other values."""
     if value is None:
         return 0, 0, ""

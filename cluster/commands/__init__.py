@@ -11,28 +11,28 @@
 from __future__ import annotations
 
 from cluster.commands.completion import complete
-from cluster.commands.consequence import consequence
 from cluster.commands.grammar import parse
-from cluster.commands.model import Command, Fault, lasting
+from cluster.commands.loss_warnings import predict_loss_warning
+from cluster.commands.model import Command, Fault, active_duration_us
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.script import parse_script, unrolled
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import BY_NAME, VERBS, display_command, verb_at
+from cluster.commands.verbs import BY_STORED_NAME, VERBS, display_command, find_leading_verb
 
 __all__ = [
-    "BY_NAME",
+    "BY_STORED_NAME",
     "VERBS",
     "Command",
     "Fault",
     "Roster",
     "Verb",
+    "active_duration_us",
     "complete",
-    "consequence",
     "display_command",
-    "lasting",
+    "find_leading_verb",
     "parse",
     "parse_script",
+    "predict_loss_warning",
     "resolve",
     "unrolled",
-    "verb_at",
 ]

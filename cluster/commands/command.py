@@ -13,7 +13,7 @@ from typing import Self
 
 import msgspec
 
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.core.types import Micros, NodeId, sorted_by_number
@@ -94,7 +94,7 @@ class NodeCommand(BaseCommand, frozen=True):
 
 def duration_suffix(for_us: Micros) -> str:
     """Format the " for 3s" suffix of a fault, or return "" for 0, which means the default duration."""
-    return f" for {write_duration(for_us)}" if for_us else ""
+    return f" for {format_exact_duration(for_us)}" if for_us else ""
 
 
 def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId]) -> None:

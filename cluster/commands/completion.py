@@ -15,9 +15,9 @@ from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS, match_field
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, find_parameter
 from cluster.commands.verb import ANY_FAULT_ID, ANY_NON_VOTER, ANY_TARGET, Verb
-from cluster.commands.verbs import VERBS, verb_at
+from cluster.commands.verbs import VERBS, find_leading_verb
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
 
@@ -39,7 +39,7 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     typed_words = stem.split()
     if not typed_words:
         return [stem + name for name in _verbs_starting_with(prefix, verbs_of(dialect))]
-    verb = verb_at(typed_words[0]) or next(
+    verb = find_leading_verb(typed_words[0]) or next(
         (known for known in verbs_of(dialect) if typed_words[0] in known.spellings), None
     )
     if verb is None:
@@ -60,11 +60,11 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
 
 def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
     """Return the verbs that this kind of lab accepts."""
-    if not dialect.is_own:
+    if not dialect.has_user_nodes:
         return VERBS
-    from cluster.commands.verbs import own
+    from cluster.commands.verbs import user_node_tables
 
-    return own.SERVER_VERBS if dialect.is_servers else own.VERBS
+    return user_node_tables.SERVER_VERBS if dialect.is_servers else user_node_tables.MESSAGE_NODE_VERBS
 
 
 def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
@@ -122,6 +122,6 @@ def _settings_or_values(typed_words: list[str]) -> list[str]:
 def _parameters_or_values(typed_words: list[str]) -> list[str]:
     """Return the candidates for the next word of `tune`: typical values after a parameter, or else the parameters."""
     parameter = (
-        match_field(typed_words[-1]) if len(typed_words) % 2 == 0 else None
+        find_parameter(typed_words[-1]) if len(typed_words) % 2 == 0 else None
     )  # "timeout" is both a parameter and a value
-    return list(TUNABLE_FIELDS if parameter is None else parameter.examples)
+    return list(TUNABLE_PARAMETERS if parameter is None else parameter.examples)

@@ -56,7 +56,7 @@ class Dialect(msgspec.Struct, frozen=True):
     is_incident: bool = False
     failpoints: tuple[str, ...] = ()
     editors: tuple[str, ...] = ()
-    is_own: bool = False
+    has_user_nodes: bool = False
     servers: tuple[tuple[str, tuple[NodeId, ...]], ...] = ()
 
     @property
@@ -101,11 +101,11 @@ LAB = Dialect(
 )
 
 
-OWN_LAB = msgspec.structs.replace(
+USER_NODE_LAB = msgspec.structs.replace(
     LAB,
     target_pattern=re.compile(r"n0\Z|" + LAB.target_pattern.pattern),
     target_noun_with_examples="a node (n0, n1 …) or a role (leader, followers, rest …)",
-    is_own=True,
+    has_user_nodes=True,
 )
 
 
@@ -118,7 +118,7 @@ def server_dialect(targets: Mapping[str, tuple[NodeId, ...]]) -> Dialect:
         target_noun_in_list="a server, a role",
         target_noun_with_examples=f"a server ({examples}) or a role (leader, followers, rest …)",
         suggested_targets=(*targets, *ROLES),
-        is_own=True,
+        has_user_nodes=True,
         servers=tuple(targets.items()),
     )
 

@@ -17,9 +17,9 @@ from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.line_reader import DURATION_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
-from cluster.commands.quantities import read_duration
+from cluster.commands.quantities import parse_duration
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import BY_SPELLING, RUN_BY_NAME, VERBS
+from cluster.commands.verbs import BY_SPELLING, INCIDENT_VERBS_BY_NAME, VERBS
 from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -67,10 +67,10 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
         verb = _find_server_verb(name)
     elif name == "reject":
         raise UsageError("'reject' is supported only with a server file (faultline own FILE.toml); use 'partition'")
-    elif dialect.is_own:
+    elif dialect.has_user_nodes:
         verb = _find_message_node_verb(name, rest)
     else:
-        verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
+        verb = BY_SPELLING.get(name) or (INCIDENT_VERBS_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
         raise UnknownVerb(first, _suggest_verb(name, dialect))
     line = Line(
@@ -88,27 +88,27 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 
 def _find_message_node_verb(name: str, arguments: list[Word]) -> Verb | None:
     """Look up a verb for user-supplied node programs. Raise `UsageError` if only the built-in nodes support it."""
-    from cluster.commands.verbs import own, user_nodes
+    from cluster.commands.verbs import user_node_tables, user_nodes
 
-    if name in own.BUILT_IN_ONLY:
+    if name in user_node_tables.BUILT_IN_ONLY:
         raise UsageError(f"'{BY_SPELLING[name].name}' is supported only by the built-in nodes")
     if name == "dup" and (not arguments or user_nodes.is_message_id(arguments[0])):
-        return user_nodes.DUPLICATE
+        return user_nodes.DUPLICATE_MESSAGE_VERB
     if (
         name == BY_SPELLING["delay"].verb
         and arguments
         and (user_nodes.is_message_id(arguments[0]) or _is_single_duration(arguments))
     ):
-        return own.BY_SPELLING["late"]  # `delay` with a target is the link fault
-    return own.BY_SPELLING.get(name)
+        return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING["late"]  # `delay` with a target is the link fault
+    return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING.get(name)
 
 
 def _find_server_verb(name: str) -> Verb | None:
     """Look up a verb for real servers. Raise `UsageError` if servers do not support it."""
-    from cluster.commands.verbs import own
+    from cluster.commands.verbs import user_node_tables
 
-    if name in own.SERVER_BY_SPELLING:
-        return own.SERVER_BY_SPELLING[name]
+    if name in user_node_tables.SERVER_VERBS_BY_SPELLING:
+        return user_node_tables.SERVER_VERBS_BY_SPELLING[name]
     if _find_message_node_verb(name, []) is not None:
         raise UsageError(
             f"'{name}' acts on single messages, but servers exchange TCP byte streams; "
@@ -118,7 +118,7 @@ def _find_server_verb(name: str) -> Verb | None:
 
 
 def _is_single_duration(arguments: list[Word]) -> bool:
-    return len(arguments) == 1 and read_duration(arguments[0].text) is not None
+    return len(arguments) == 1 and parse_duration(arguments[0].text) is not None
 
 
 def _split_line(text: str, dialect: Dialect) -> list[Word]:
@@ -144,20 +144,27 @@ def _verb_name(word: Word) -> str:
 
 
 def _suggest_verb(verb: str, dialect: Dialect) -> str:
-    if verb in RUN_BY_NAME:
+    if verb in INCIDENT_VERBS_BY_NAME:
         return " (available only in an incident run)"
-    if verb == "why" and not (dialect.is_incident or dialect.is_own):
+    if verb == "why" and not (dialect.is_incident or dialect.has_user_nodes):
         return (
             " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"
         )
     suggested = _SUGGESTED_VERBS.get(verb.lower())
-    if dialect.is_own and suggested not in ("pause", "resume", "crash", "heal"):
-        from cluster.commands.verbs import own
+    if dialect.has_user_nodes and suggested not in ("pause", "resume", "crash", "heal"):
+        from cluster.commands.verbs import user_node_tables
 
-        return did_you_mean(verb, own.SERVER_BY_SPELLING if dialect.is_servers else own.BY_SPELLING)
+        return did_you_mean(
+            verb,
+            user_node_tables.SERVER_VERBS_BY_SPELLING
+            if dialect.is_servers
+            else user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING,
+        )
     if suggested:
         return f" (did you mean {suggested!r}?)"
-    return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.is_incident else ())))
+    return did_you_mean(
+        verb, (*(known.name for known in VERBS), "kill", *(INCIDENT_VERBS_BY_NAME if dialect.is_incident else ()))
+    )
 
 
 def _take_duration_at_end(line: Line) -> None:
@@ -175,7 +182,7 @@ def _take_duration_at_end(line: Line) -> None:
     if len(words) >= 2 and words[-2].key == "for":
         line.for_us = _parse_fault_duration(words[-1])
         del words[-2:]
-    elif words and line.verb.text not in ("slow", "skew", "disk") and read_duration(words[-1].text) is not None:
+    elif words and line.verb.text not in ("slow", "skew", "disk") and parse_duration(words[-1].text) is not None:
         line.for_us = _parse_fault_duration(words.pop())
     for word in words:
         if word.key == "for":
@@ -184,7 +191,7 @@ def _take_duration_at_end(line: Line) -> None:
 
 def _parse_fault_duration(word: Word) -> Micros:
     """Parse the duration of a fault."""
-    duration = read_duration(word.text)
+    duration = parse_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] in "+-":
         raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")
     if duration > DURATION_MAX_US:

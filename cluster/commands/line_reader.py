@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import Dialect
-from cluster.commands.quantities import ambiguous_readings, read_duration, read_number
+from cluster.commands.quantities import ambiguous_readings, parse_duration, parse_number
 from cluster.commands.targets import Links, Targets
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
@@ -71,8 +71,8 @@ class Line:
         if not self.accepts_duration:
             return ""
         if self.for_us:
-            return " (give one duration, such as 90s)" if read_duration(surplus_word) is not None else ""
-        bare = len(self.words) == 1 and read_number(surplus_word) is not None
+            return " (give one duration, such as 90s)" if parse_duration(surplus_word) is not None else ""
+        bare = len(self.words) == 1 and parse_number(surplus_word) is not None
         spellings = (f"{surplus_word}s", f"{surplus_word}ms") if bare else ambiguous_readings(surplus_word)
         if spellings:
             return f" (for a duration, write {' or '.join(spellings)})"
@@ -127,7 +127,7 @@ def take_links(line: Line) -> Links:
 
 def parse_duration_word(word: Word, expected: str) -> Micros:
     """Parse an unsigned, nonzero duration of at most an hour."""
-    duration = read_duration(word.text)
+    duration = parse_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] == "+" or duration > DURATION_MAX_US:
         raise invalid_quantity(word, expected, "ms", "s")
     return duration
@@ -135,7 +135,7 @@ def parse_duration_word(word: Word, expected: str) -> Micros:
 
 def invalid_quantity(word: Word, expected: str, *units: str) -> UsageError:
     """Build the error for an invalid quantity. For a bare number, suggest it with each of `units`."""
-    if read_number(word.text) is None:
+    if parse_number(word.text) is None:
         return invalid_word(word, expected)
     spellings = " or ".join(word.text + unit for unit in units)
     return ParseError(word.column, f"invalid argument {word.text!r}: expected {expected} (write {spellings})")

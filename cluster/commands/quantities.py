@@ -71,7 +71,7 @@ def ambiguous_readings(text: str) -> tuple[str, ...]:
     return ()
 
 
-def read_duration(text: str) -> Micros | None:
+def parse_duration(text: str) -> Micros | None:
     """Parse a duration such as `80ms`, `1.5s`, `2 seconds` or `1m30s`, with an optional sign."""
     match = _DURATION.match(text)
     if match is not None:
@@ -103,7 +103,7 @@ def _parse_duration_parts(text: str) -> list[Decimal] | None:
     return parts
 
 
-def write_duration(duration_us: Micros) -> str:
+def format_exact_duration(duration_us: Micros) -> str:
     """Format a duration exactly, in s, ms or us."""
     sign = "-" if duration_us < 0 else ""
     amount = abs(duration_us)
@@ -113,14 +113,14 @@ def write_duration(duration_us: Micros) -> str:
     return f"{sign}{amount}us"
 
 
-def read_percent(text: str) -> float | None:
+def parse_percent(text: str) -> float | None:
     """Parse a percentage such as `20%` or `0.5 %` into a fraction from 0 to 1."""
     match = _PERCENT.match(normalize_characters(text).strip())
     number = _parse_decimal(match[1]) if match is not None else None
     return float(number / 100) if number is not None and number <= 100 else None
 
 
-def write_percent(fraction: float) -> str:
+def format_percent(fraction: float) -> str:
     return f"{_format_decimal(Decimal(repr(fraction)) * 100)}%"
 
 
@@ -142,25 +142,25 @@ def format_data_rate(bytes_per_s: int) -> str:
     return f"{bytes_per_s}B/s"
 
 
-def read_number(text: str) -> float | None:
+def parse_number(text: str) -> float | None:
     """Parse a number without a sign or unit, such as `1.02` or `1,02`."""
     number = _parse_decimal(text.strip())
     return float(number) if number is not None else None
 
 
-def write_number(value: float) -> str:
+def format_number(value: float) -> str:
     return _format_decimal(Decimal(repr(value)))
 
 
-def read_ops_rate(text: str) -> float | None:
+def parse_ops_rate(text: str) -> float | None:
     """Parse a rate in operations per second, such as `40`, `40/s` or `40 ops/s`."""
     match = re.match(_NUMBER_PATTERN, text.strip())
     if match is None or not _OPS_RATE_SUFFIX.match(text.strip().lower(), match.end()):
         return None
-    return read_number(match[0])
+    return parse_number(match[0])
 
 
-def read_range(text: str) -> tuple[int, int] | None:
+def parse_range(text: str) -> tuple[int, int] | None:
     """Parse an inclusive range such as `0..99`, `0-99` or `0 to 99`, or a single number."""
     match = _RANGE.match(normalize_characters(text).strip().lower())
     return (int(match[1]), int(match[2] or match[1])) if match is not None else None

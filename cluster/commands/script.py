@@ -3,7 +3,7 @@
 Times count from the moment when all nodes are up and a leader is known.
 
 An `every` line repeats a command at an interval. It may omit its start time, which then defaults to 0. The line parses
-to a single `Every` command, which a lab (a live cluster) repeats by itself. Other callers use `unrolled` to expand it.
+to a single `Repeat` command, which a lab (a live cluster) repeats by itself. Other callers use `unrolled` to expand it.
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
@@ -24,9 +24,9 @@ import msgspec
 from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.grammar import parse
-from cluster.commands.model import Add, Command, Every, Heal, Replace, Reset
+from cluster.commands.model import Add, Command, Heal, Repeat, Replace, Reset
 from cluster.commands.normalization import normalize_characters
-from cluster.commands.quantities import ambiguous_readings, is_unit, read_duration, read_number
+from cluster.commands.quantities import ambiguous_readings, is_unit, parse_duration, parse_number
 from cluster.commands.words import ParseError, incomplete_command, split
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
@@ -53,7 +53,7 @@ class ScriptLine(msgspec.Struct, frozen=True):
     @property
     def text(self) -> str:
         """The line in canonical form."""
-        if isinstance(self.command, Every) and not self.at_us:
+        if isinstance(self.command, Repeat) and not self.at_us:
             return self.command.canonical()
         time = f"{self.at_us / SECOND:.6f}".rstrip("0").removesuffix(".")
         return f"at {time} {self.command.canonical()}"
@@ -123,8 +123,8 @@ def reject_bad_lines(errors: list[str]) -> None:
 
 
 def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Iterator[tuple[Micros, Command]]:
-    """Expand each `Every` in the parsed script `steps` into its repetitions before `until_us`, in time order."""
-    commands = [cast("Command", command.command) if isinstance(command, Every) else command for _, command in steps]
+    """Expand each `Repeat` in the parsed script `steps` into its repetitions before `until_us`, in time order."""
+    commands = [cast("Command", command.command) if isinstance(command, Repeat) else command for _, command in steps]
     parts = [
         zip(times, itertools.repeat(command))
         for times, command in zip(repetition_times(steps, until_us), commands, strict=True)
@@ -140,7 +140,7 @@ def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) 
     ends = [at_us for at_us, command in steps if command == Heal() or isinstance(command, Reset)]
     times: list[Sequence[Micros]] = []
     for at_us, command in steps:
-        if isinstance(command, Every):
+        if isinstance(command, Repeat):
             stops = [
                 until_us,
                 *(end for end in ends if end > at_us),
@@ -169,7 +169,7 @@ def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> 
 
 
 def _nodes_added(command: BaseCommand) -> tuple[NodeId, ...]:
-    if isinstance(command, Every):
+    if isinstance(command, Repeat):
         return _nodes_added(command.command)
     if isinstance(command, Add):
         return command.nodes
@@ -194,7 +194,7 @@ def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
     time = match[2]
     end = match.end()
     unit = _TIME_UNIT.match(normalized, end)
-    if unit is not None and read_number(time) is not None and is_unit(unit[1]):  # at 3 s
+    if unit is not None and parse_number(time) is not None and is_unit(unit[1]):  # at 3 s
         time = f"{time} {unit[1]}"
         end = unit.end()
     at_us = _parse_time_us(time.rstrip(":,;"))
@@ -211,11 +211,11 @@ def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
 
 
 def _parse_time_us(text: str) -> Micros | None:
-    seconds = read_number(text)
+    seconds = parse_number(text)
     if seconds is not None:
         at_us: Micros | None = round(seconds * SECOND)
     elif text.startswith(("+", "-")):
         return None
     else:
-        at_us = read_duration(text)
+        at_us = parse_duration(text)
     return at_us if at_us is not None and at_us <= LINE_TIME_MAX_US else None

@@ -17,7 +17,7 @@ import msgspec
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.commands.normalization import ON_OFF_WORDS, match_name
-from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
+from cluster.commands.quantities import format_exact_duration, format_number, parse_duration, parse_number
 from cluster.commands.words import Word, did_you_mean, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.policy import ClientPolicy, DetectPolicy, GossipPolicy, Policy, RaftPolicy
@@ -77,7 +77,7 @@ def _format_value(field: str, value: bool | int | float | str) -> str:
         return value
     if isinstance(value, bool):
         return "on" if value else "off"
-    return write_duration(int(value)) if field.endswith("_us") else write_number(value)
+    return format_exact_duration(int(value)) if field.endswith("_us") else format_number(value)
 
 
 def with_setting(policy: Policy, setting: str, value: str) -> Policy:
@@ -88,8 +88,8 @@ def with_setting(policy: Policy, setting: str, value: str) -> Policy:
         raise UsageError(f"invalid value {value!r} for {setting}: expected {_describe_valid_values(setting)}")
     changed = msgspec.structs.replace(getattr(policy, section), **{setting: parsed})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
-        minimum = write_duration(changed.election_min_us)
-        maximum = write_duration(changed.election_max_us)
+        minimum = format_exact_duration(changed.election_min_us)
+        maximum = format_exact_duration(changed.election_max_us)
         raise UsageError(
             f"election_min_us ({minimum}) would exceed election_max_us ({maximum}): "
             "raise the maximum or lower the minimum first"
@@ -141,8 +141,8 @@ def _parse_value(setting: str, text: str) -> bool | int | float | str | None:
     if isinstance(default, str):
         return match_name(text, DETECTOR_NAMES)
     if setting.endswith("_us"):
-        return _in_range_or_none(read_duration(text), _DURATION_RANGE_US)
-    number = _in_range_or_none(read_number(text), _NUMERIC_RANGES[setting])
+        return _in_range_or_none(parse_duration(text), _DURATION_RANGE_US)
+    number = _in_range_or_none(parse_number(text), _NUMERIC_RANGES[setting])
     if number is None or isinstance(default, float):
         return number
     return int(number) if number == int(number) else None

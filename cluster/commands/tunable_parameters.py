@@ -9,7 +9,13 @@ from __future__ import annotations
 import msgspec
 
 from cluster.commands.normalization import match_name
-from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, write_duration, write_number
+from cluster.commands.quantities import (
+    ambiguous_readings,
+    format_exact_duration,
+    format_number,
+    parse_duration,
+    parse_number,
+)
 from cluster.commands.settings import DETECTOR_NAMES
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
@@ -18,7 +24,7 @@ from cluster.core.types import MS, NODES_MAX, SECOND
 ParameterValue = str | int | float
 
 
-class TunableField(msgspec.Struct, frozen=True, kw_only=True):
+class TunableParameter(msgspec.Struct, frozen=True, kw_only=True):
     """One parameter that can be tuned.
 
     Attributes:
@@ -32,8 +38,8 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     name: str
-    attribute: str
-    setting: str
+    tuning_attribute: str
+    policy_attribute: str
     kind: str
     help: str
     examples: tuple[str, ...]
@@ -51,9 +57,9 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
         return value
 
     def _parse_quantity(self, text: str) -> int | float | None:
-        number = read_number(text)
+        number = parse_number(text)
         if self.kind == "duration" and number != 0:  # only zero needs no unit
-            number = read_duration(text.strip())
+            number = parse_duration(text.strip())
         if number is None or not self.minimum <= number <= self.maximum:
             return None
         if self.kind == "number":
@@ -65,8 +71,8 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
         if isinstance(value, str):
             return value
         if self.kind == "duration":
-            return write_duration(int(value)) if value else "0ms"
-        return write_number(value)
+            return format_exact_duration(int(value)) if value else "0ms"
+        return format_number(value)
 
     @property
     def valid_values(self) -> str:
@@ -78,18 +84,18 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
 
 
 _PARAMETERS = (
-    TunableField(
+    TunableParameter(
         name="detector",
-        attribute="detector",
-        setting="decider",
+        tuning_attribute="detector",
+        policy_attribute="decider",
         kind="choice",
         help="The failure detector that decides whether a node is suspected.",
         examples=DETECTOR_NAMES,
     ),
-    TunableField(
+    TunableParameter(
         name="threshold",
-        attribute="threshold",
-        setting="threshold",
+        tuning_attribute="threshold",
+        policy_attribute="threshold",
         kind="number",
         help="The φ value at which the akka, normal and cassandra detectors suspect a node.",
         examples=("1", "2", "4", "8", "12", "16"),
@@ -97,20 +103,20 @@ _PARAMETERS = (
         maximum=1_000,
         used_by=("akka", "normal", "cassandra"),
     ),
-    TunableField(
+    TunableParameter(
         name="acceptable-pause",
-        attribute="acceptable_pause_us",
-        setting="acceptable_pause_us",
+        tuning_attribute="acceptable_pause_us",
+        policy_attribute="acceptable_pause_us",
         kind="duration",
         help="The extra heartbeat delay that the akka and normal detectors tolerate.",
         examples=("0ms", "150ms", "500ms", "1s", "3s"),
         maximum=600 * SECOND,
         used_by=("akka", "normal"),
     ),
-    TunableField(
+    TunableParameter(
         name="timeout",
-        attribute="timeout_us",
-        setting="timeout_us",
+        tuning_attribute="timeout_us",
+        policy_attribute="timeout_us",
         kind="duration",
         help="How long the timeout detector waits for a heartbeat before suspecting a node.",
         examples=("500ms", "1s", "2s", "5s"),
@@ -118,20 +124,20 @@ _PARAMETERS = (
         maximum=600 * SECOND,
         used_by=("timeout",),
     ),
-    TunableField(
+    TunableParameter(
         name="fanout",
-        attribute="fanout",
-        setting="fanout",
+        tuning_attribute="fanout",
+        policy_attribute="fanout",
         kind="integer",
         help="The number of peers that a node gossips with in each round.",
         examples=("1", "2", "3", "5"),
         minimum=1,
         maximum=NODES_MAX,
     ),
-    TunableField(
+    TunableParameter(
         name="interval",
-        attribute="interval_us",
-        setting="interval_us",
+        tuning_attribute="interval_us",
+        policy_attribute="interval_us",
         kind="duration",
         help="The time between gossip rounds, and therefore between heartbeats.",
         examples=("50ms", "100ms", "250ms", "500ms", "1s"),
@@ -140,14 +146,14 @@ _PARAMETERS = (
     ),
 )
 
-TUNABLE_FIELDS: dict[str, TunableField] = {parameter.name: parameter for parameter in _PARAMETERS}
+TUNABLE_PARAMETERS: dict[str, TunableParameter] = {parameter.name: parameter for parameter in _PARAMETERS}
 # Every accepted spelling of a parameter. `match_name` also ignores case and the choice of "-" or "_".
-_SPELLINGS: dict[str, TunableField] = {
-    **{parameter.setting: parameter for parameter in _PARAMETERS},
-    **TUNABLE_FIELDS,
-    "fan-out": TUNABLE_FIELDS["fanout"],
-    "pause": TUNABLE_FIELDS["acceptable-pause"],
-    "gossip-interval": TUNABLE_FIELDS["interval"],
+_SPELLINGS: dict[str, TunableParameter] = {
+    **{parameter.policy_attribute: parameter for parameter in _PARAMETERS},
+    **TUNABLE_PARAMETERS,
+    "fan-out": TUNABLE_PARAMETERS["fanout"],
+    "pause": TUNABLE_PARAMETERS["acceptable-pause"],
+    "gossip-interval": TUNABLE_PARAMETERS["interval"],
 }
 
 
@@ -156,18 +162,18 @@ def quote_input(text: str) -> str:
     return repr(text if len(text) <= 30 else f"{text[:29]}…")
 
 
-def match_field(name: str) -> TunableField | None:
+def find_parameter(name: str) -> TunableParameter | None:
     """Return the parameter with this name, under any of its spellings, or None."""
     spelling = match_name(name, _SPELLINGS)
     return None if spelling is None else _SPELLINGS[spelling]
 
 
-def require_parameter(name: str) -> TunableField:
+def require_parameter(name: str) -> TunableParameter:
     """Return the parameter with this name. Raise `UsageError`, with the valid choices, if there is none."""
-    parameter = match_field(name)
+    parameter = find_parameter(name)
     if parameter is None:
-        choices = ", ".join(TUNABLE_FIELDS)
+        choices = ", ".join(TUNABLE_PARAMETERS)
         raise UsageError(
-            f"unknown field {quote_input(name)}{did_you_mean(name, TUNABLE_FIELDS)}; choose from {choices}"
+            f"unknown field {quote_input(name)}{did_you_mean(name, TUNABLE_PARAMETERS)}; choose from {choices}"
         )
     return parameter

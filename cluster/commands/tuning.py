@@ -12,11 +12,11 @@ from collections.abc import Iterable
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.settings import DETECTOR_NAMES
 from cluster.commands.tunable_parameters import (
     _PARAMETERS,
-    TUNABLE_FIELDS,
+    TUNABLE_PARAMETERS,
     ParameterValue,
     quote_input,
     require_parameter,
@@ -70,7 +70,7 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
         durations_us = (self.timeout_us, self.interval_us, self.std_floor_us)
         return (
             self.detector in DETECTOR_NAMES
-            and 0 < self.threshold <= TUNABLE_FIELDS["threshold"].maximum
+            and 0 < self.threshold <= TUNABLE_PARAMETERS["threshold"].maximum
             and 0 < self.fanout <= NODES_MAX
             and 0 <= self.acceptable_pause_us <= _PLAUSIBLE_DURATION_MAX_US
             and all(0 < duration_us <= _PLAUSIBLE_DURATION_MAX_US for duration_us in durations_us)
@@ -78,32 +78,33 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
 
     def value(self, parameter: str) -> ParameterValue:
         """Return the value of a parameter, by its name. Durations are in microseconds."""
-        value: ParameterValue = getattr(self, TUNABLE_FIELDS[parameter].attribute)
+        value: ParameterValue = getattr(self, TUNABLE_PARAMETERS[parameter].tuning_attribute)
         return value
 
     def format_value(self, parameter: str) -> str:
         """Format the value of a parameter as `tune` accepts it."""
-        return TUNABLE_FIELDS[parameter].format(self.value(parameter))
+        return TUNABLE_PARAMETERS[parameter].format(self.value(parameter))
 
     def describe(self) -> str:
         """Format every parameter: "detector akka, threshold 8, acceptable-pause 150ms, …"."""
-        return ", ".join(f"{parameter} {self.format_value(parameter)}" for parameter in TUNABLE_FIELDS)
+        return ", ".join(f"{parameter} {self.format_value(parameter)}" for parameter in TUNABLE_PARAMETERS)
 
-    def changed_fields(self, other: Tuning) -> tuple[str, ...]:
+    def changed_parameters(self, other: Tuning) -> tuple[str, ...]:
         """Return the parameters whose values differ in `other`."""
-        return tuple(parameter for parameter in TUNABLE_FIELDS if self.value(parameter) != other.value(parameter))
+        return tuple(parameter for parameter in TUNABLE_PARAMETERS if self.value(parameter) != other.value(parameter))
 
     def describe_change(self, after: Tuning) -> str:
         """Format the parameters that differ in `after`: "threshold 12 (was 8)". Return "" if none does."""
         return ", ".join(
-            f"{name} {after.format_value(name)} (was {self.format_value(name)})" for name in self.changed_fields(after)
+            f"{name} {after.format_value(name)} (was {self.format_value(name)})"
+            for name in self.changed_parameters(after)
         )
 
 
 # The policy attributes that are derived from the gossip interval.
 _INTERVAL_DEPENDENT_ATTRIBUTES = ("first_estimate_us", "std_floor_us")
 # Every policy attribute that a change can affect.
-TUNABLE_ATTRIBUTES = (*(parameter.setting for parameter in _PARAMETERS), *_INTERVAL_DEPENDENT_ATTRIBUTES)
+TUNABLE_ATTRIBUTES = (*(parameter.policy_attribute for parameter in _PARAMETERS), *_INTERVAL_DEPENDENT_ATTRIBUTES)
 
 
 def parse_change(name: str, value: str) -> TuningChange:
@@ -117,7 +118,8 @@ def parse_assignment(text: str) -> TuningChange:
     name, equals, value = text.partition("=")
     if not equals:
         raise UsageError(
-            f"expected FIELD=VALUE, such as threshold=12, not {quote_input(text)}; fields: {', '.join(TUNABLE_FIELDS)}"
+            f"expected FIELD=VALUE, such as threshold=12, not {quote_input(text)}; "
+            f"fields: {', '.join(TUNABLE_PARAMETERS)}"
         )
     return parse_change(name.strip(), value.strip())
 
@@ -132,7 +134,7 @@ def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:
         elif parameter.name == "fanout":
             policy = replace(policy, gossip=replace(policy.gossip, fanout=int(value)))
         else:
-            policy = replace(policy, detect=replace(policy.detect, **{parameter.setting: value}))
+            policy = replace(policy, detect=replace(policy.detect, **{parameter.policy_attribute: value}))
     return policy
 
 
@@ -151,7 +153,7 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
 
 def attributes_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
     """Return the policy attributes that `with_tuning` assigns for these changes."""
-    attributes = [require_parameter(name).setting for name, _ in changes]
+    attributes = [require_parameter(name).policy_attribute for name, _ in changes]
     return (*attributes, *_INTERVAL_DEPENDENT_ATTRIBUTES) if "interval_us" in attributes else tuple(attributes)
 
 
@@ -167,5 +169,5 @@ def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:
         raise UsageError(
             f"with interval {after.format_value('interval')}, "
             f"the fixed timeout of {after.format_value('timeout')} would suspect "
-            f"healthy nodes: also raise timeout to at least {write_duration(needed_us)}"
+            f"healthy nodes: also raise timeout to at least {format_exact_duration(needed_us)}"
         )

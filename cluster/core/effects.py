@@ -17,7 +17,7 @@ from cluster.core.gossip.ready import RumourReceived as RumourReceived
 from cluster.core.kv.ops import Operation, Reply
 from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.raft.messages import RaftMessage
-from cluster.core.raft.ready import ChangeMembership, Froze, Persist, Persisted, RaftEvent, Received, Tick
+from cluster.core.raft.ready import ChangeMembership, Persist, Persisted, ProcessResumed, RaftEvent, Received, Tick
 from cluster.core.types import NodeId
 
 # ---- inputs ----------------------------------------------------------------------------------------------------------
@@ -44,13 +44,13 @@ class FromClient(msgspec.Struct, frozen=True, gc=False):
     operation: Operation
 
 
-class FromClients(msgspec.Struct, frozen=True, gc=False):
+class ClientBatch(msgspec.Struct, frozen=True, gc=False):
     """A batch of client requests. The writes are proposed to Raft together, and the reads are confirmed together."""
 
     requests: tuple[FromClient, ...]
 
 
-class Order(msgspec.Struct, frozen=True, gc=False):
+class OperatorCommand(msgspec.Struct, frozen=True, gc=False):
     """An operator command, such as a leadership transfer. An invalid one makes the replica raise `UsageError`.
 
     Verbs:
@@ -68,12 +68,12 @@ class Order(msgspec.Struct, frozen=True, gc=False):
 MEMBERSHIP_VERBS = ("add", "learn", "remove", "replace")
 
 
-def parse_membership_change(command: Order) -> ChangeMembership:
+def parse_membership_change(command: OperatorCommand) -> ChangeMembership:
     """Convert a command whose verb is in `MEMBERSHIP_VERBS` to a Raft membership change."""
     nodes = tuple(command.argument.split())
     match command.verb:
         case "learn":
-            return ChangeMembership(learn=nodes)
+            return ChangeMembership(add_learners=nodes)
         case "remove":
             return ChangeMembership(remove=nodes)
         case "replace":
@@ -81,7 +81,7 @@ def parse_membership_change(command: Order) -> ChangeMembership:
     return ChangeMembership(add=nodes)
 
 
-class Met(msgspec.Struct, frozen=True, gc=False):
+class NodesDiscovered(msgspec.Struct, frozen=True, gc=False):
     """Adds `nodes` as gossip peers, which the failure detector monitors. It does not change Raft membership."""
 
     nodes: tuple[NodeId, ...]
@@ -102,11 +102,11 @@ ReplicaInput = (
     | FromPeer
     | FromGossip
     | FromClient
-    | FromClients
+    | ClientBatch
     | Persisted  # a disk write is durable
-    | Order
-    | Met
-    | Froze  # this process was paused
+    | OperatorCommand
+    | NodesDiscovered
+    | ProcessResumed  # this process was paused
     | Retune
 )
 
@@ -157,10 +157,10 @@ ReplicaEvent = (
 )
 
 
-class Report(msgspec.Struct, frozen=True, gc=False):
+class EmitEvent(msgspec.Struct, frozen=True, gc=False):
     """An event to send to telemetry immediately."""
 
     event: ReplicaEvent
 
 
-Effect = SendPeer | SendGossip | Persist | SendReply | Report
+Effect = SendPeer | SendGossip | Persist | SendReply | EmitEvent

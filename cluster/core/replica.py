@@ -20,16 +20,16 @@ from cluster.core.detect.detector import FailureDetector
 from cluster.core.effects import (
     MEMBERSHIP_VERBS,
     AppliedDigest,
+    ClientBatch,
     Effect,
+    EmitEvent,
     FromClient,
-    FromClients,
     FromGossip,
     FromPeer,
     LeaderCommitted,
-    Met,
-    Order,
+    NodesDiscovered,
+    OperatorCommand,
     ReplicaInput,
-    Report,
     Retune,
     SendGossip,
     SendPeer,
@@ -68,8 +68,8 @@ from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import (
     ChangeMembership,
     Compact,
-    Froze,
     Persisted,
+    ProcessResumed,
     Propose,
     RaftInput,
     ReadIndex,
@@ -140,7 +140,7 @@ class Replica:
         self.due_us: Micros = 0
         self.advanced_heartbeats: list[NodeId] = []
 
-    def retune(self, policy: RaftPolicy) -> None:
+    def set_raft_policy(self, policy: RaftPolicy) -> None:
         """Replace the Raft policy. A change of `snapshot_every` has no effect on a running replica."""
         self._policy = policy
         if self.raft is not None:
@@ -211,7 +211,7 @@ class Replica:
         self.advanced_heartbeats = ready.evidence
         self._process_gossip_ready(ready, now, effects)
 
-    def _on_operator_command(self, input: Order, now: Micros, effects: list[Effect]) -> None:
+    def _on_operator_command(self, input: OperatorCommand, now: Micros, effects: list[Effect]) -> None:
         """Execute an operator's command: transfer leadership, change the membership, or start a rumour."""
         if input.verb == "transfer":
             self._submit_to_raft(TransferLeadership(input.argument), now, effects)
@@ -230,17 +230,17 @@ class Replica:
         """Submit an operator request to Raft. Raise `UsageError` or `TemporarilyUnavailable` if it is rejected."""
         if self.raft is None:
             raise TemporarilyUnavailable("not leader")
-        self.raft.check(request)
+        self.raft.validate(request)
         self._step_raft(request, now, effects)
 
-    def _on_nodes_discovered(self, input: Met, now: Micros, effects: list[Effect]) -> None:
+    def _on_nodes_discovered(self, input: NodesDiscovered, now: Micros, effects: list[Effect]) -> None:
         new = [node for node in input.nodes if node not in self.members]
         self.members = tuple(sorted_by_number({*self.members, *new}))
         self.gossip.add_peers(new)
         self.detector.watch(new, now)
         self._refresh_deadline()
 
-    def _on_process_resumed(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
+    def _on_process_resumed(self, input: ProcessResumed, now: Micros, effects: list[Effect]) -> None:
         """Notify the failure detector and Raft that this node's own process was paused."""
         self.detector.record_local_pause(input.gap_us, now)
         self._refresh_deadline()
@@ -320,15 +320,15 @@ class Replica:
             self._abandon_proposals(effects)
         if tokens:
             self._track_proposals(ready, tokens, effects)
-        if ready.snapshot is not None:
-            self.store = Store.load(ready.snapshot.data)
-            self._compaction.reset_after_snapshot(ready.snapshot.index, len(ready.snapshot.data))
+        if ready.snapshot_to_restore is not None:
+            self.store = Store.load(ready.snapshot_to_restore.data)
+            self._compaction.reset_after_snapshot(ready.snapshot_to_restore.index, len(ready.snapshot_to_restore.data))
         if ready.committed:
             self._apply(ready, effects)
         if ready.reads or self._confirmed:
             self._serve_confirmed_reads(ready, now, effects)
         if is_leader and ready.leader_commit:
-            effects.append(Report(LeaderCommitted(ready.leader_commit, raft.term)))
+            effects.append(EmitEvent(LeaderCommitted(ready.leader_commit, raft.term)))
         if was_leader is not is_leader:
             self._lease_clock.restart()
             self._gossip_leader_term(raft.term if is_leader else None, now, effects)
@@ -362,7 +362,7 @@ class Replica:
                 SendReply(token, reply) for token, reply in self._proposals.resolve(ready.committed_first, replies)
             ]
         if digests:
-            effects += [Report(AppliedDigest(*mark)) for mark in digests]
+            effects += [EmitEvent(AppliedDigest(*mark)) for mark in digests]
         self._compaction.record_applied(ready.committed, self.store.applied)
         if self._watches:
             _add_watch_replies(self._watches.advance(self.store), effects)
@@ -405,14 +405,14 @@ class Replica:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
             self.detector.record_heartbeat(subject, now)
-        effects += [Report(rumour) for rumour in ready.learned]
+        effects += [EmitEvent(rumour) for rumour in ready.learned]
         self._check_detector(now, effects)
 
     def _check_detector(self, now: Micros, effects: list[Effect]) -> None:
         """Run the failure detector if it is due, and pass the nodes that it has marked down to gossip."""
         if now >= self.detector.deadline():
             verdicts = self.detector.check(now)
-            effects += [Report(verdict) for verdict in verdicts]
+            effects += [EmitEvent(verdict) for verdict in verdicts]
             if any(isinstance(verdict, VerdictChanged) for verdict in verdicts):
                 self.gossip.set_unreachable([m for m in self.members if m != self.node and not self.detector.alive(m)])
         self._refresh_deadline()
@@ -432,7 +432,7 @@ def _add_raft_effects(ready: Ready, effects: list[Effect]) -> None:
         effects.append(SendPeer(to, message))  # usually one message, so a comprehension would be slower
     # Report Raft events before apply events, so that a truncation is reported before the entries that follow it.
     if ready.events:
-        effects += [Report(event) for event in ready.events]
+        effects += [EmitEvent(event) for event in ready.events]
 
 
 def _add_watch_replies(replies: list[WatchReply], effects: list[Effect]) -> None:
@@ -444,10 +444,10 @@ INPUT_HANDLERS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]]
     FromPeer: Replica._step_raft,
     FromGossip: Replica._on_gossip,
     FromClient: lambda replica, request, now, effects: replica._serve_clients((request,), now, effects),
-    FromClients: lambda replica, batch, now, effects: replica._serve_clients(batch.requests, now, effects),
+    ClientBatch: lambda replica, batch, now, effects: replica._serve_clients(batch.requests, now, effects),
     Persisted: Replica._step_raft,
-    Order: Replica._on_operator_command,
-    Met: Replica._on_nodes_discovered,
-    Froze: Replica._on_process_resumed,
+    OperatorCommand: Replica._on_operator_command,
+    NodesDiscovered: Replica._on_nodes_discovered,
+    ProcessResumed: Replica._on_process_resumed,
     Retune: Replica._on_policy_change,
 }

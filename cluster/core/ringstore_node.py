@@ -25,12 +25,12 @@ from cluster.core.gossip.machine import Gossip
 from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
 from cluster.core.policy import Policy
-from cluster.core.raft.ready import Froze
-from cluster.core.ringstore import ready as store
+from cluster.core.raft.ready import ProcessResumed
+from cluster.core.ringstore import effects as store
 from cluster.core.ringstore.cells import Row
 from cluster.core.ringstore.machine import RingStore
 from cluster.core.ringstore.messages import Reply
-from cluster.core.ringstore.ring import Member, MemberStatus, Ring
+from cluster.core.ringstore.ring import MemberStatus, Ring, RingEntry
 from cluster.core.ringstore.shadow import ShadowRound
 from cluster.core.ringstore.topology import REMOVAL_KEY, RING_KEY, STREAMED_KEY
 from cluster.core.types import Micros, NodeId, Rng
@@ -42,12 +42,12 @@ RingStoreNodeInput = (
     | store.Persisted
     | store.SeedsDiscovered
     | FromGossip
-    | Froze
+    | ProcessResumed
 )
 RingStoreNodeEffect = (
     store.Send | store.Persist | store.SendReply | store.Trace | store.SeedsUnreachable | SendGossip | VerdictChanged
 )
-_entry_decoder = msgspec.json.Decoder(Member)
+_entry_decoder = msgspec.json.Decoder(RingEntry)
 
 
 class RingStoreNode:
@@ -115,7 +115,7 @@ class RingStoreNode:
                 effects += shadow.on_message(sender, message, now)
             case store.SeedsDiscovered(seeds=seeds):
                 effects += shadow.on_seeds(seeds, now)
-            case store.RequestReceived(token=token):
+            case store.RequestReceived(client_request_id=token):
                 effects.append(store.SendReply(token, Reply("fail", "this node has not joined the ring yet")))
             case _:
                 pass
@@ -154,7 +154,7 @@ class RingStoreNode:
         )
 
     def _on_process_resumed(
-        self, input: Froze, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
+        self, input: ProcessResumed, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
         self.detector.record_local_pause(input.gap_us, now)
 
@@ -234,5 +234,5 @@ _INPUT_HANDLERS: dict[
     store.Persisted: RingStoreNode._step_store,
     store.SeedsDiscovered: RingStoreNode._on_seeds_discovered,
     FromGossip: RingStoreNode._on_gossip,
-    Froze: RingStoreNode._on_process_resumed,
+    ProcessResumed: RingStoreNode._on_process_resumed,
 }

@@ -26,7 +26,7 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
-    lease: int = 0  # the fault to which drops are attributed
+    fault_id: int = 0  # the fault to which drops are attributed
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
 
@@ -75,14 +75,14 @@ DRIFT_MAX = 100.0
 PASS = Decision(delays_us=(0,))  # the message is delivered once, without delay
 
 
-def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
+def decide(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
     """Decide whether a message on this link is dropped, duplicated or delayed."""
     if fault is None:
         return PASS
-    if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):
-        return Decision(delays_us=(), fault_id=fault.lease)
-    copies = 2 if fault.duplicate > 0 and dice.random() < fault.duplicate else 1
-    return Decision(delays_us=tuple(_sample_delay(fault, dice) for _ in range(copies)), fault_id=fault.lease)
+    if fault.cut or (fault.loss > 0 and rng.random() < fault.loss):
+        return Decision(delays_us=(), fault_id=fault.fault_id)
+    copies = 2 if fault.duplicate > 0 and rng.random() < fault.duplicate else 1
+    return Decision(delays_us=tuple(_sample_delay(fault, rng) for _ in range(copies)), fault_id=fault.fault_id)
 
 
 def _sample_delay(fault: LinkFault, rng: Rng) -> Micros:
@@ -121,7 +121,7 @@ def _link_sort_key(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
 def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
     """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
     # Attribute drops to the most likely cause: `reject` first, then a partition, then the higher loss rate.
-    worse = max(first, second, key=lambda fault: (fault.reject, fault.cut, fault.loss, fault.lease))
+    worse = max(first, second, key=lambda fault: (fault.reject, fault.cut, fault.loss, fault.fault_id))
     return LinkFault(
         source=first.source,
         target=first.target,
@@ -132,7 +132,7 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
         delay_us=first.delay_us + second.delay_us,
         jitter_us=first.jitter_us + second.jitter_us,
         bytes_per_s=min(first.bytes_per_s or second.bytes_per_s, second.bytes_per_s or first.bytes_per_s),
-        lease=worse.lease,
+        fault_id=worse.fault_id,
         reject=first.reject or second.reject,
     )
 

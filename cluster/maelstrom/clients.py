@@ -18,7 +18,7 @@ from typing import Any, Final, Protocol
 import msgspec
 
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.errors import ErrorCode, describe_code, is_definite
 from cluster.maelstrom.message import (
     Body,
@@ -295,4 +295,4 @@ def decode_response(message: Message, request_type: str) -> Body:
 
 def report_unsupported(outbox: Outbox, node: str, request_type: str) -> None:
     text = f"{node} does not support {request_type} (error 10); check --workload"
-    outbox.report_problem(node, "unsupported", text, Severity.UNSUPPORTED)
+    outbox.report_problem(node, "unsupported", text, ProblemKind.UNSUPPORTED)

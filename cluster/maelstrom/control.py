@@ -19,10 +19,10 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.servers.model import Server
-from cluster.telemetry.control import SetPlan, SetRate
+from cluster.telemetry.control import SetFaultPlan, SetRate
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 
 class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -38,7 +38,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         proxies: One (server, proxy's port, server's port) tuple for each proxied port.
     """
 
-    own: OwnSpec
+    options: UserNodeOptions
     nodes: tuple[NodeId, ...]
     clients: int
     seed: int
@@ -97,7 +97,7 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request to replace the active network faults. It takes the place of `SetPlan` when the programs are servers.
+    """A request to replace the active network faults. It is used instead of `SetFaultPlan` for real servers.
 
     Attributes:
         plan: The combined fault on each link.
@@ -112,21 +112,21 @@ class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
 class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A request to run a command, such as `put`. Targets such as "leader" have been replaced by node names."""
 
-    request: int
+    request_id: int
     text: str
 
 
 class DrainOutput(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A request to read the remaining output of a process that has exited, so that its log is complete."""
 
-    request: int
+    request_id: int
     node: NodeId
 
 
 class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A request that gets its response once a node has processed all of its input."""
 
-    request: int
+    request_id: int
     node: NodeId
 
 
@@ -136,12 +136,12 @@ class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
     The wait for a leader has a timeout.
     """
 
-    request: int
+    request_id: int
 
 
 ToRouter = (
     AwaitCluster
-    | SetPlan
+    | SetFaultPlan
     | SetServerPlan
     | SetRate
     | SetFrozen
@@ -161,13 +161,13 @@ class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
     delivered message.
     """
 
-    request: int
+    request_id: int
     is_ok: bool = True
     text: str = ""
     value: str | None = None
 
 
-class Severity(StrEnum):
+class ProblemKind(StrEnum):
     """The kind of a `Problem`, which determines how the supervisor reacts to it."""
 
     WARNING = "warning"
@@ -185,7 +185,7 @@ class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A node's misbehavior. `suppressed` counts the similar problems since the previous report."""
 
     node: str
-    severity: Severity
+    kind: ProblemKind
     text: str
     suppressed: int = 0
 

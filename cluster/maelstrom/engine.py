@@ -22,13 +22,13 @@ from msgspec.structs import replace
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, Rng, sorted_by_number
 from cluster.maelstrom.clients import SETUP_CLIENT, Clients
-from cluster.maelstrom.control import Response, RouterSpec, RunCommand, Severity
+from cluster.maelstrom.control import ProblemKind, Response, RouterSpec, RunCommand
 from cluster.maelstrom.errors import ErrorCode, error_body
 from cluster.maelstrom.generator import FinalReads, Generator
 from cluster.maelstrom.hangs import HangDetector
@@ -51,7 +51,7 @@ from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.services import create_services
 from cluster.maelstrom.statistics import TrafficSampler
 from cluster.maelstrom.workloads import WORKLOADS
-from cluster.telemetry.traffic import CLIENTS, TrafficCounted
+from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted
 
 
 class Engine:
@@ -64,7 +64,7 @@ class Engine:
 
     def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
         """`create_rng` returns an independent random stream for each name."""
-        options = spec.own
+        options = spec.options
         self._nodes = frozenset(spec.nodes)
         self._latency_us = options.latency_us
         self._clock = clock
@@ -165,7 +165,7 @@ class Engine:
         if message.header.msg_id is not None and message.header.in_reply_to is None:
             body = error_body(ErrorCode.NODE_NOT_FOUND, f"unknown dest {dest}")
             line = build_line(message.dest, node, {**body, "in_reply_to": message.header.msg_id})
-            self.network.send(parse_line(self.network.next_id(), CLIENTS, line))
+            self.network.send(parse_line(self.network.next_id(), ALL_CLIENTS, line))
 
     def _deliver_locally(self, message: Message) -> None:
         """Deliver a message to a receiver inside the router: a client or a built-in service."""
@@ -178,7 +178,7 @@ class Engine:
                 self._clients.receive(message)
         except InvalidMessage as error:
             # The node is not to blame for a message that an operator has changed.
-            severity = Severity.WARNING if message.is_edited else Severity.VIOLATION
+            severity = ProblemKind.WARNING if message.is_edited else ProblemKind.VIOLATION
             self.outbox.report_problem(message.sender, f"response {severity}", f"{message.sender}: {error}", severity)
 
     def _respond(self, request: Message, body: Body) -> None:
@@ -239,14 +239,14 @@ class Engine:
     def _report_congestion(self) -> None:
         for node, inbox in self.network.throttled.items():
             text = f"{node} throttled: {inbox.queued} messages queued for {inbox.name}"
-            self.outbox.report_problem(node, "flood", text, Severity.WARNING)
+            self.outbox.report_problem(node, "flood", text, ProblemKind.WARNING)
         while self.network.overflowed:
             inbox = self.network.inboxes[self.network.overflowed.pop()]
             text = (
                 f"dropping messages for {inbox.name}: {inbox.queued} messages are queued, and the node is not reading "
                 "its stdin"
             )
-            self.outbox.report_problem(inbox.name, "overflow", text, Severity.WARNING)
+            self.outbox.report_problem(inbox.name, "overflow", text, ProblemKind.WARNING)
 
     def count_traffic(self) -> TrafficCounted:
         """Return the traffic counters. The caller adds the values that are measured on pipes and processes."""
@@ -273,9 +273,9 @@ class Engine:
     def execute(self, request: RunCommand) -> None:
         """Run a command. Its `Response` reaches the outbox now, or when the command completes."""
         try:
-            self._execute(request.request, parse(request.text, OWN_LAB))
+            self._execute(request.request_id, parse(request.text, USER_NODE_LAB))
         except UsageError as error:
-            self.outbox.send(Response(request.request, False, str(error)))
+            self.outbox.send(Response(request.request_id, False, str(error)))
 
     def _execute(self, request_id: int, command: BaseCommand) -> None:
         match command:

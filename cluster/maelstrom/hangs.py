@@ -11,7 +11,7 @@ from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.maelstrom.clients import Clients
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock, Outbox
 
@@ -52,7 +52,7 @@ class HangDetector:
                 self._hung.discard(node)
             elif node not in self._hung:
                 self._hung.add(node)
-                self._outbox.report_problem(node, "hang", f"{node} {symptom}", Severity.WARNING)
+                self._outbox.report_problem(node, "hang", f"{node} {symptom}", ProblemKind.WARNING)
 
     def _is_overdue(self, since_us: Micros | None, limit_us: Micros = HANG_THRESHOLD_US) -> bool:
         return since_us is not None and self._clock.lab_us - since_us >= limit_us

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.maelstrom.clients import SETUP_CLIENT, decode_response, report_unsupported
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.errors import ErrorCode, describe_code
 from cluster.maelstrom.message import Body, InvalidMessage, Message, build_line, parse_line, quote, quote_value
 from cluster.maelstrom.network import Network
@@ -168,4 +168,6 @@ class Initializer:
 
     def _fail(self, node: NodeId, text: str) -> None:
         del self.handshakes[node]
-        self._outbox.report_problem(node, "init", text, Severity.VIOLATION if self._has_started else Severity.FATAL)
+        self._outbox.report_problem(
+            node, "init", text, ProblemKind.VIOLATION if self._has_started else ProblemKind.FATAL
+        )

@@ -18,7 +18,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.message import Message
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.events import RoleReported
@@ -112,7 +112,7 @@ class LeaderTracker:
         # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
         if term and term == self._term and node != self._leader_of_term and self._node_count > 2:
             text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
-            self._outbox.report_problem(node, "two-leaders", text, Severity.TWO_LEADERS)
+            self._outbox.report_problem(node, "two-leaders", text, ProblemKind.TWO_LEADERS)
         self.leader = self._leader_of_term = node
         self._term = term
         self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))

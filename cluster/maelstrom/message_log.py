@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros
 from cluster.maelstrom.message import TYPE_CHARS_MAX, Message, raw_body
 from cluster.maelstrom.outbox import Clock
-from cluster.telemetry.traffic import BODY_CHARS_MAX, HELD, IN_FLIGHT, MessageRecord, MessagesLogged
+from cluster.telemetry.traffic import BODY_CHARS_MAX, MESSAGE_HELD, MESSAGE_IN_FLIGHT, MessageRecord, MessagesLogged
 
 RECORDS_PER_S_MAX: Final = 2_000
 # If a node sends a message within this time of receiving one, the received message counts as the cause. Otherwise the
@@ -70,7 +70,7 @@ class MessageLog:
             type=message.type,
             body=_body_text(message),
             size_bytes=len(message.line) + 1,
-            state=IN_FLIGHT,
+            state=MESSAGE_IN_FLIGHT,
             changed_us=self._clock.machine_us,
             cause=cause_id,
             cause_kind=cause_kind,
@@ -108,7 +108,7 @@ class MessageLog:
             is_manual=message.is_manual,
             body=_body_text(message) if message.is_manual else record.body,
         )
-        if state in (IN_FLIGHT, HELD):
+        if state in (MESSAGE_IN_FLIGHT, MESSAGE_HELD):
             self._undelivered[message.id] = record
 
     def take_changes(self) -> list[MessagesLogged]:

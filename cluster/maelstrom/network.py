@@ -25,7 +25,15 @@ from cluster.faults.plan import FaultPlan, LinkFault, decide
 from cluster.maelstrom.message import Message
 from cluster.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.maelstrom.outbox import Clock
-from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MAX, IN_FLIGHT, TYPES_MAX
+from cluster.telemetry.traffic import (
+    ALL_CLIENTS,
+    HELD_MAX,
+    MESSAGE_DELIVERED,
+    MESSAGE_DROPPED,
+    MESSAGE_HELD,
+    MESSAGE_IN_FLIGHT,
+    TYPES_MAX,
+)
 
 # An inbox is full once it exceeds either of these two limits.
 INBOX_MESSAGES_MAX: Final = 10_000
@@ -88,7 +96,7 @@ class Link(Counters):
         super().__init__()
         self.source = source
         self.target = target
-        self.has_latency = CLIENTS not in (source.name, target.name)
+        self.has_latency = ALL_CLIENTS not in (source.name, target.name)
         self.fault: LinkFault | None = None
         self.last_drop_fault = 0
         self.delivered = 0
@@ -134,7 +142,7 @@ class Network:
         self._in_flight: list[tuple[Micros, int, Message]] = []
         self._last_id = 0
         self.inboxes = {node: Inbox(node, is_node=True) for node in nodes}
-        self.inboxes |= {name: Inbox(name, is_node=False) for name in (*services, CLIENTS)}
+        self.inboxes |= {name: Inbox(name, is_node=False) for name in (*services, ALL_CLIENTS)}
         self.links: dict[tuple[str, str], Link] = {}
         self.types: dict[str, Counters] = {}
         self.drops_by_fault = Counter[int]()
@@ -170,8 +178,8 @@ class Network:
         link = self.links.get((message.sender, message.dest))
         if link is not None:
             return link
-        source = message.sender if message.sender in self.inboxes else CLIENTS
-        target = message.dest if message.dest in self.inboxes else CLIENTS
+        source = message.sender if message.sender in self.inboxes else ALL_CLIENTS
+        target = message.dest if message.dest in self.inboxes else ALL_CLIENTS
         link = self.links.get((source, target))
         if link is None:
             link = self.links[source, target] = Link(self.inboxes[source], self.inboxes[target])
@@ -231,7 +239,7 @@ class Network:
         """Return the ID of the message that caused this one, or 0, and the kind of cause (see `MessageLog.add`)."""
         if message.is_manual:
             return 0, "manual"
-        if source.name == CLIENTS:
+        if source.name == ALL_CLIENTS:
             return 0, "client"
         if source.last_input and self._clock.lab_us - source.last_input_us <= CAUSE_WINDOW_US:
             return source.last_input, "input"
@@ -329,7 +337,7 @@ class Network:
         """Hand a message to its receiver. Return the reason if it is dropped instead, or ""."""
         inbox = link.target
         if link.fault is not None and link.fault.cut:
-            message.fault = link.fault.lease
+            message.fault = link.fault.fault_id
             return self._drop(message, link, "partition")
         if not inbox.is_up:
             return self._drop(message, link, "down")
@@ -337,7 +345,7 @@ class Network:
         inbox.last_input = message.id
         inbox.last_input_us = self._clock.lab_us
         if message.is_logged:
-            self.log.update(message, DELIVERED)
+            self.log.update(message, MESSAGE_DELIVERED)
         if inbox.is_node:
             inbox.buffer += message.line
             inbox.buffer.append(10)
@@ -358,7 +366,7 @@ class Network:
             link.last_drop_fault = message.fault
             self.drops_by_fault[message.fault] += 1
         if message.is_logged:
-            self.log.update(message, DROPPED, reason)
+            self.log.update(message, MESSAGE_DROPPED, reason)
         return reason
 
     # ---- manual control ---------------------------------------------------------------------------------------------
@@ -369,7 +377,7 @@ class Network:
         link.held.append(message)
         self.held[message.id] = message
         if message.is_logged:
-            self.log.update(message, HELD)
+            self.log.update(message, MESSAGE_HELD)
 
     def find(self, message_id: int) -> Message | None:
         """Return the held or in-flight message with this ID."""
@@ -410,7 +418,7 @@ class Network:
             del self.held[message.id]
             self._put_in_flight(message, link)
             if message.is_logged:
-                self.log.update(message, IN_FLIGHT)
+                self.log.update(message, MESSAGE_IN_FLIGHT)
 
     def deliver_now(self, message: Message) -> str:
         """Deliver a withdrawn message. Return the reason if it is dropped instead, or ""."""
@@ -422,7 +430,7 @@ class Network:
     def reschedule(self, message: Message, delay_us: Micros) -> None:
         self._schedule(message, self._link_of(message), delay_us)
         if message.is_logged:
-            self.log.update(message, IN_FLIGHT)
+            self.log.update(message, MESSAGE_IN_FLIGHT)
 
     def rewrite(self, message: Message, edited: Message) -> None:
         """Replace the content of a held or in-flight message."""
@@ -432,4 +440,4 @@ class Network:
         message.header = edited.header
         message.is_edited = True
         if message.is_logged:
-            self.log.update(message, HELD if message.id in self.held else IN_FLIGHT)
+            self.log.update(message, MESSAGE_HELD if message.id in self.held else MESSAGE_IN_FLIGHT)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.maelstrom.control import FromRouter, Operations, Problem, Severity, Telemetry
+from cluster.maelstrom.control import FromRouter, Operations, Problem, ProblemKind, Telemetry
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 
@@ -71,7 +71,7 @@ class Outbox:
         if latency_us is not None:
             self._history.latencies_us.append(latency_us)
 
-    def report_problem(self, node: str, code: str, text: str, severity: Severity = Severity.VIOLATION) -> None:
+    def report_problem(self, node: str, code: str, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
         """Report a node's problem, at most once per second for each node and kind of problem (`code`).
 
         A problem that comes sooner is suppressed: it is counted, and included in a later report.

@@ -46,7 +46,7 @@ class TrafficSampler:
                 for name, each in network.types.items()
             ),
             messages=sum(link.sent for link in links),
-            server_messages=sum(link.sent for link in links if link.has_latency),
+            non_client_messages=sum(link.sent for link in links if link.has_latency),
             node_messages=sum(link.sent for link in links if _is_between_nodes(link)),
             dropped=sum(link.dropped for link in links),
             drops_by_fault=dict(network.drops_by_fault),

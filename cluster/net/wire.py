@@ -29,7 +29,7 @@ from cluster.core.kv.ops import Operation, Reply
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
-from cluster.telemetry.control import ControlMessage, EventBatch, History
+from cluster.telemetry.control import ControlMessage, EventBatch, HistoryBatch
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 
@@ -106,8 +106,8 @@ def encode_event_frames(events: tuple[Event, ...]) -> list[bytes]:
 
 
 def encode_history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
-    """Encode history lines in order as one `History` frame, or as several if one would be too large."""
-    return _encode_in_frames(lambda batch: History(batch, ()), lines)
+    """Encode history lines in order as one `HistoryBatch` frame, or as several if one would be too large."""
+    return _encode_in_frames(lambda batch: HistoryBatch(batch, ()), lines)
 
 
 def _encode_in_frames(build_message: Callable[[tuple[Item, ...]], Any], items: tuple[Item, ...]) -> list[bytes]:

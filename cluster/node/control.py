@@ -27,24 +27,26 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.errors import SupervisorUnreachable
 from cluster.telemetry.control import (
-    Batch,
     BreakpointReached,
     ControlMessage,
     Hello,
     MembersChanged,
-    NodeOrder,
-    OrderResult,
+    NodeEventBatch,
+    NodeRequest,
+    NodeResponse,
     ResumeNodes,
     SetBreakpoints,
-    SetPlan,
-    SetPolicy,
+    SetFaultPlan,
+    SetRaftPolicy,
     SetTracing,
     SetTuning,
     TraceBatch,
 )
 from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
-MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
+MessageToNode = (
+    SetFaultPlan | SetRaftPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeRequest | MembersChanged
+)
 QUEUED_EVENTS_MAX: Final = 4_096
 EVENTS_PER_BATCH_MAX: Final = 256  # events per message to the supervisor
 # The longest time that a checker event is buffered. A socket write per commit would cost as much as replying to the
@@ -116,7 +118,7 @@ class ControlLink(asyncio.Protocol):
         """Send queued telemetry until the socket buffer is full."""
         self._has_urgent_event = False
         while not self._is_buffer_full and (self._events or self._state is not None or self._events_dropped):
-            self._write(Batch(tuple(self._next_events())))
+            self._write(NodeEventBatch(tuple(self._next_events())))
 
     def send_turn_reports(self, body: bytes) -> None:
         """Send `body`, a batch of encoded turn reports.
@@ -161,7 +163,7 @@ class ControlLink(asyncio.Protocol):
             is_transient: Whether the rejection is temporary, so that a retry may succeed.
         """
         self.flush()
-        self._write(OrderResult(request, rejection, is_transient))
+        self._write(NodeResponse(request, rejection, is_transient))
 
     # ---- the connection
 

@@ -129,5 +129,5 @@ def _remove_new_directories(target: Path, created: Iterable[Path], is_new_target
 def _write_initial_log(directory: Path, snapshot: Snapshot, term: int) -> None:
     log = SegmentedLog(directory)
     first = snapshot.index + 1
-    log.append([Persist(1, HardState(term), None, first, (), snapshot, installed=True, keep_from=first)])
+    log.append([Persist(1, HardState(term), None, first, (), snapshot, is_leader_snapshot=True, keep_from=first)])
     log.close()

@@ -26,11 +26,11 @@ from cluster.commands.tuning import Tuning
 from cluster.core.clock import NodeClock, PauseDetector
 from cluster.core.effects import (
     Effect,
+    EmitEvent,
     FromGossip,
     FromPeer,
-    Order,
+    OperatorCommand,
     ReplicaInput,
-    Report,
     Retune,
     SendGossip,
     SendPeer,
@@ -38,7 +38,7 @@ from cluster.core.effects import (
 )
 from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
+from cluster.core.raft.ready import Persist, Persisted, ProcessResumed, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, Role
 from cluster.faults.plan import FaultPlan
@@ -54,7 +54,7 @@ from cluster.node.storage import Storage
 from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.telemetry.events import ClockGap, DigestReported, FaultPlanApplied, LeaderCommit, NodeState, RoleReported
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.node_state import ProcessMetrics, build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 
@@ -162,7 +162,7 @@ class Driver:
 
     def set_raft_policy(self, policy: RaftPolicy) -> None:
         """Replace the Raft policy. Call this between steps."""
-        self._replica.retune(policy)
+        self._replica.set_raft_policy(policy)
         self.wake()
 
     def set_gossip_and_detector_policies(self, policy: Policy) -> None:
@@ -179,7 +179,7 @@ class Driver:
         """
         self.stop_tracing()
         node_us = self._clock.now(self._lab_clock.now(machine_now_us()))
-        first_turn_kind = START if is_process_start else RECORD
+        first_turn_kind = START if is_process_start else TRACE_STARTED
         self._recorder = recorder = NodeTurnRecorder(self._replica, self._transport, sink, node_us, first_turn_kind)
         self._replica = recorder  # type: ignore[assignment]
         self._transport = ReportingTransport(recorder)  # type: ignore[assignment]
@@ -296,7 +296,7 @@ class Driver:
         node_us = self._clock.now(lab_us)
         if gap_us:
             self._control.queue_event(ClockGap(self._replica.node, self._machine_us, gap_us))
-            self._perform(self._replica.handle(Froze(gap_us), node_us), lab_us)
+            self._perform(self._replica.handle(ProcessResumed(gap_us), node_us), lab_us)
         return node_us, lab_us
 
     def _flush(self) -> None:
@@ -312,7 +312,7 @@ class Driver:
         kind = type(input)
         if kind is FromPeer or kind is FromGossip:
             self._round_trips.record_received(input.sender, input.message, lab_us)  # type: ignore[union-attr]
-        elif kind is Order:
+        elif kind is OperatorCommand:
             self._execute_command(input, 0, node_us, lab_us)  # type: ignore[arg-type]
             return
         elif kind is AwaitedCommand:
@@ -322,7 +322,7 @@ class Driver:
         if kind is FromGossip and self._heartbeat_log is not None:
             self._heartbeat_log.record(self._replica.advanced_heartbeats, node_us)
 
-    def _execute_command(self, command: Order, request_id: int, node_us: Micros, lab_us: Micros) -> None:
+    def _execute_command(self, command: OperatorCommand, request_id: int, node_us: Micros, lab_us: Micros) -> None:
         """Execute an operator command, and report the result under `request_id`. If that is 0, log any rejection."""
         rejection = ""
         is_transient = False
@@ -355,7 +355,7 @@ class Driver:
         self._round_trips.record_sent(effect.to, effect.message, lab_us)
         self._transport.send_gossip(effect.to, effect.message, lab_us)
 
-    def _report(self, effect: Report, lab_us: Micros) -> None:
+    def _report(self, effect: EmitEvent, lab_us: Micros) -> None:
         telemetry_event = to_telemetry_event(self._replica.node, self._machine_us, effect.event)
         if type(telemetry_event) in _CHECKER_EVENTS:
             self._control.queue_checker_event(telemetry_event)  # type: ignore[arg-type]
@@ -416,5 +416,5 @@ _EFFECT_HANDLERS: dict[type, Callable[[Driver, Any, Micros], None]] = {
     SendPeer: Driver._send_peer,
     Persist: Driver._persist,
     SendGossip: Driver._send_gossip,
-    Report: Driver._report,
+    EmitEvent: Driver._report,
 }

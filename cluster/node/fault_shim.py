@@ -64,7 +64,7 @@ class FaultShim:
         self._outgoing_faults = {link.target: link for link in plan.links if link.source == self.node}
         self.has_outgoing_faults = bool(self._outgoing_faults)
         self._blocked_sources = {
-            link.source: link.lease for link in plan.links if link.target == self.node and link.cut
+            link.source: link.fault_id for link in plan.links if link.target == self.node and link.cut
         }
         self.node_fault = next((fault for fault in plan.nodes if fault.node == self.node), NodeFault(self.node))
         self._free_at_us = {peer: at for peer, at in self._free_at_us.items() if self._throttle_rate(peer)}
@@ -79,13 +79,13 @@ class FaultShim:
             return
         delays_us = decide(fault, len(data), self._rng).delays_us
         if not delays_us:
-            self._drop(to, data, "cut" if fault.cut else "loss", fault.lease)
+            self._drop(to, data, "cut" if fault.cut else "loss", fault.fault_id)
         elif len(delays_us) > 1 and self.on_duplicate is not None:
             self.on_duplicate(to, data)
         for delay_us in delays_us:
             wait_us = self._throttle_wait_us(fault, len(data), now_us)
             if wait_us is None:
-                self._drop(to, data, "throttle", fault.lease)
+                self._drop(to, data, "throttle", fault.fault_id)
             elif delay_us + wait_us == 0:
                 deliver(to, data)
             else:
@@ -115,7 +115,7 @@ class FaultShim:
             self._delayed_bytes -= len(data)
             fault = self._outgoing_faults.get(to)
             if fault is not None and fault.cut:
-                self._drop(to, data, "cut", fault.lease)
+                self._drop(to, data, "cut", fault.fault_id)
             else:
                 deliver(to, data)
 

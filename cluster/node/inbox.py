@@ -18,7 +18,16 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
+from cluster.core.effects import (
+    ClientBatch,
+    FromClient,
+    FromGossip,
+    FromPeer,
+    NodesDiscovered,
+    OperatorCommand,
+    ReplicaInput,
+    Retune,
+)
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.kv.ops import Acknowledge, Unwatch
 from cluster.core.raft.messages import RaftMessage
@@ -37,7 +46,7 @@ T = TypeVar("T")
 class AwaitedCommand(msgspec.Struct, frozen=True):
     """An operator command whose result the node must report to the supervisor, under `request_id`."""
 
-    command: Order
+    command: OperatorCommand
     request_id: int
 
 
@@ -50,7 +59,7 @@ class Inbox:
         self._wake = wake
         self._messages: list[FromPeer | FromGossip] = []
         self._clients: list[FromClient] = []
-        self._control_inputs: list[Order | Met | Retune | AwaitedCommand] = []
+        self._control_inputs: list[OperatorCommand | NodesDiscovered | Retune | AwaitedCommand] = []
         self._durable_write_token = 0
 
     def __len__(self) -> int:
@@ -91,13 +100,13 @@ class Inbox:
         if len(self._control_inputs) >= CONTROL_INPUTS_MAX:
             self.overflowed += 1
             return
-        command = Order(verb, argument)
+        command = OperatorCommand(verb, argument)
         self._control_inputs.append(AwaitedCommand(command, request_id) if request_id else command)
         self._wake()
 
     def add_known_nodes(self, nodes: tuple[NodeId, ...]) -> None:
         """Queue an updated list of the cluster's nodes, as a control input."""
-        self._control_inputs.append(Met(nodes))
+        self._control_inputs.append(NodesDiscovered(nodes))
         self._wake()
 
     def add_policy_change(self, retune: Retune) -> None:
@@ -124,19 +133,19 @@ class Inbox:
             messages = _take_batch(self._messages)
             inputs += messages
         if self._clients:
-            inputs.append(FromClients(tuple(_take_batch(self._clients))))
+            inputs.append(ClientBatch(tuple(_take_batch(self._clients))))
         return inputs
 
     def put_back(self, inputs: Sequence[ReplicaInput | AwaitedCommand]) -> None:
         """Put inputs that were taken but not handled back at the front of their queues."""
         self._messages[:0] = [input for input in inputs if isinstance(input, FromPeer | FromGossip)]
         self._control_inputs[:0] = [
-            input for input in inputs if isinstance(input, Order | Met | Retune | AwaitedCommand)
+            input for input in inputs if isinstance(input, OperatorCommand | NodesDiscovered | Retune | AwaitedCommand)
         ]
         for input in inputs:
             if isinstance(input, Persisted):
                 self._durable_write_token = max(self._durable_write_token, input.token)
-            elif isinstance(input, FromClients):
+            elif isinstance(input, ClientBatch):
                 self._clients[:0] = input.requests
 
     def _add_messages(self, messages: list[FromPeer | FromGossip]) -> None:

@@ -64,7 +64,7 @@ def _write_repaired_log(directory: Path, recovered_log: RecoveredState) -> None:
         if snapshot is not None:
             entries = entries[snapshot.index + 1 - first :]
             first = snapshot.index + 1
-            log.append([Persist(1, hard, None, first, (), snapshot, installed=True, keep_from=first)])
+            log.append([Persist(1, hard, None, first, (), snapshot, is_leader_snapshot=True, keep_from=first)])
         log.append([Persist(2, hard, None, first, tuple(entries), commit=recovered_log.committed[0])])
     finally:
         log.close()

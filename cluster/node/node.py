@@ -45,8 +45,8 @@ from cluster.telemetry.control import (
     MembersChanged,
     ResumeNodes,
     SetBreakpoints,
-    SetPlan,
-    SetPolicy,
+    SetFaultPlan,
+    SetRaftPolicy,
     SetTracing,
     SetTuning,
 )
@@ -70,8 +70,8 @@ class Node:
         self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
         self._plan = spec.plan
         self._policy = spec.policy
-        self._members = dict(spec.members)
-        self._is_recording = spec.turns
+        self._members = dict(spec.ports)
+        self._is_recording = spec.tracing
         self._breakpoints = SetBreakpoints(())
         self._driver: Driver | None = None
         self._storage: Storage | None = None
@@ -191,9 +191,9 @@ class Node:
         return replica
 
     def _handle_supervisor_message(self, message: MessageToNode) -> None:
-        if isinstance(message, SetPlan):
+        if isinstance(message, SetFaultPlan):
             self._set_plan(message.plan)
-        elif isinstance(message, SetPolicy):
+        elif isinstance(message, SetRaftPolicy):
             self._set_raft_policy(message.raft)
         elif isinstance(message, SetTuning):
             self._tune(message)
@@ -205,11 +205,11 @@ class Node:
                 self._driver.set_breakpoints(parse_breakpoints(message.patterns), message.version)
         elif isinstance(message, ResumeNodes):
             if self._driver is not None:
-                self._driver.resume_from_breakpoint(drop_message=self.spec.node in message.drop_at)
+                self._driver.resume_from_breakpoint(drop_message=self.spec.node in message.nodes_dropping_message)
         elif isinstance(message, MembersChanged):
-            self._members.update(message.members)
+            self._members.update(message.ports)
             if self._driver is not None:
-                self._driver.inbox.add_known_nodes(tuple(message.members))
+                self._driver.inbox.add_known_nodes(tuple(message.ports))
         elif self._driver is not None:
             self._driver.inbox.add_operator_command(message.verb, message.argument, message.request)
 

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.clock.monotonic import now_us as true_us
-from cluster.core.effects import Effect, FromGossip, FromPeer, ReplicaInput, Report, SendGossip, SendPeer
+from cluster.core.effects import Effect, EmitEvent, FromGossip, FromPeer, ReplicaInput, SendGossip, SendPeer
 from cluster.core.raft.ready import Persist, RaftEvent, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId
@@ -64,7 +64,7 @@ class NodeTurnRecorder:
         effects = self.replica.handle(input, now)
         fields = read_fields(self.replica)
         # The periodic snapshot repeats unchanged fields too, so that a reader recovers from dropped reports.
-        if fields == self._fields and not self._gossip_tracer.is_snapshot_due(now):
+        if fields == self._fields and not self._gossip_tracer.is_full_report_due(now):
             if not effects and type(input) is Tick:
                 return effects  # a tick that changed nothing
             fields = ()
@@ -75,7 +75,7 @@ class NodeTurnRecorder:
         ]
         writes = [effect.token for effect in effects if type(effect) is Persist]
         events: list[TraceReport] = [
-            effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)
+            effect.event for effect in effects if type(effect) is EmitEvent and isinstance(effect.event, RaftEvent)
         ]
         events += self._gossip_tracer.trace_turn(input, effects, now)
         # Each report has both the machine's time and the node's own time.

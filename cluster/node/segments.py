@@ -86,7 +86,7 @@ class SegmentedLog:
             if persist.snapshot is not None:
                 # Write the hard state first, so that a snapshot's term never exceeds the persisted term.
                 hard_state_only = msgspec.structs.replace(
-                    persist, truncate_from=None, entries=(), installed=False, commit=0
+                    persist, truncate_from=None, entries=(), is_leader_snapshot=False, commit=0
                 )
                 self._write([*persists[begin:position], hard_state_only])
                 snapshot_files.save(self._directory, self._directory_fd, persist.snapshot)

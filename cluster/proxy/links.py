@@ -83,7 +83,7 @@ class Link:
         self.counters.held_bytes += held_bytes
         self.counters.stalled_connections += stalled
         self.counters.rejected_connections += rejected
-        self.counters.fault_id = self.fault.lease
+        self.counters.fault_id = self.fault.fault_id
         blocked = held_bytes + stalled + rejected
         self._blocked_since_healthy += blocked
         self._blocked_by_fault.update(dict.fromkeys(self._partition_ids, blocked))
@@ -117,7 +117,7 @@ class LinkTable:
         self._partition_ids = defaultdict(set)
         for fault in (*plan.links, *partitions):
             if fault.cut:
-                self._partition_ids[fault.source, fault.target].add(fault.lease)
+                self._partition_ids[fault.source, fault.target].add(fault.fault_id)
         # A byte stream cannot lose, duplicate or reorder data.
         self._faults = {
             (fault.source, fault.target): msgspec.structs.replace(fault, loss=0.0, duplicate=0.0, reorder=0.0)

@@ -38,47 +38,47 @@ class Relay(ABC):
 
     def __init__(self, forward: DelayQueue, backward: DelayQueue, now_us: Callable[[], Micros]) -> None:
         self.now_us = now_us
-        self.caller_end = RelayEnd(self, outgoing=forward, from_opposite=backward)
-        self.target_end = RelayEnd(self, outgoing=backward, from_opposite=forward)
+        self.caller_end = RelayEnd(self, to_opposite=forward, from_opposite=backward)
+        self.target_end = RelayEnd(self, to_opposite=backward, from_opposite=forward)
 
     @abstractmethod
-    def connected(self, end: RelayEnd) -> None:
+    def on_connected(self, end: RelayEnd) -> None:
         """Start using `end`, whose socket has just connected."""
 
     @abstractmethod
-    def closed(self) -> None:
+    def on_closed(self) -> None:
         """Clean up after both sockets have closed. May be called more than once."""
 
-    def received(self, end: RelayEnd, data: bytes) -> None:
+    def on_data(self, end: RelayEnd, data: bytes) -> None:
         """Forward data that was read from `end` to the opposite socket."""
         other = self.opposite(end)
-        if end.outgoing.is_transparent and other.is_writable:
+        if end.to_opposite.is_transparent and other.is_writable:
             other.write(data)
         else:
-            end.outgoing.put(data, self.now_us())
+            end.to_opposite.put(data, self.now_us())
             self.pump()
 
-    def received_eof(self, end: RelayEnd) -> bool:
+    def on_eof(self, end: RelayEnd) -> bool:
         """Handle EOF on `end`. Return whether its socket stays open for writing."""
         return False
 
     def should_read(self, end: RelayEnd) -> bool:
         """Return whether to read from `end` now."""
-        return not (end.outgoing.cut or end.outgoing.full)
+        return not (end.to_opposite.cut or end.to_opposite.full)
 
-    def finish(self, end: RelayEnd) -> None:
+    def propagate_close(self, end: RelayEnd) -> None:
         """Close `end`, because the opposite socket has closed and all its data has been forwarded.
 
         This may be called more than once.
         """
         end.close()
 
-    def lost(self, end: RelayEnd) -> None:
+    def on_lost(self, end: RelayEnd) -> None:
         """Handle the loss of a socket. The data already read from it is forwarded before the other one is closed."""
-        end.outgoing.end()
+        end.to_opposite.end()
         self.pump()
         if not (self.caller_end.is_open or self.target_end.is_open):
-            self.closed()
+            self.on_closed()
 
     def opposite(self, end: RelayEnd) -> RelayEnd:
         return self.target_end if end is self.caller_end else self.caller_end
@@ -94,7 +94,7 @@ class Relay(ABC):
         """Close both sockets at once, and discard the queued data."""
         self.caller_end.abort()
         self.target_end.abort()
-        self.closed()
+        self.on_closed()
 
 
 class RelayEnd(asyncio.Protocol):
@@ -108,8 +108,8 @@ class RelayEnd(asyncio.Protocol):
         has_failed: The socket was reset, or could not be connected.
     """
 
-    def __init__(self, relay: Relay, outgoing: DelayQueue, from_opposite: DelayQueue) -> None:
-        self.outgoing = outgoing
+    def __init__(self, relay: Relay, to_opposite: DelayQueue, from_opposite: DelayQueue) -> None:
+        self.to_opposite = to_opposite
         self.is_open = False
         self.has_failed = False
         self.has_received_eof = False
@@ -136,7 +136,7 @@ class RelayEnd(asyncio.Protocol):
         if chunks := self._from_opposite.take(now_us()):
             self._transport.write(b"".join(chunks))
         if self._from_opposite.finished:
-            self._relay.finish(self)
+            self._relay.propagate_close(self)
         elif (due_us := self._from_opposite.next_due_us) is not None:
             self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / SECOND, self._relay.pump)
 
@@ -185,14 +185,14 @@ class RelayEnd(asyncio.Protocol):
         if self._is_aborted:
             self._reset_transport()
         else:
-            self._relay.connected(self)
+            self._relay.on_connected(self)
 
     def data_received(self, data: bytes) -> None:
-        self._relay.received(self, data)
+        self._relay.on_data(self, data)
 
     def eof_received(self) -> bool:
         self.has_received_eof = True
-        return self._relay.received_eof(self)
+        return self._relay.on_eof(self)
 
     def pause_writing(self) -> None:
         self._is_write_paused = True
@@ -206,4 +206,4 @@ class RelayEnd(asyncio.Protocol):
         self.is_open = False
         self.has_failed = exc is not None
         self._cancel_timer()
-        self._relay.lost(self)
+        self._relay.on_lost(self)

@@ -65,7 +65,7 @@ class ServerConnection(Relay):
             (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
             self.reset()
             return
-        for link, queue in ((self.forward, self.caller_end.outgoing), (self.backward, self.target_end.outgoing)):
+        for link, queue in ((self.forward, self.caller_end.to_opposite), (self.backward, self.target_end.to_opposite)):
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
             queue.set_fault(link.fault, link.throttle)
@@ -78,36 +78,36 @@ class ServerConnection(Relay):
     def _handle_dial_result(self, dialing: asyncio.Task[bool]) -> None:
         if not dialing.cancelled() and not dialing.result():
             self.target_end.has_failed = True
-            self.lost(self.target_end)
+            self.on_lost(self.target_end)
 
-    def connected(self, end: RelayEnd) -> None:
+    def on_connected(self, end: RelayEnd) -> None:
         self.apply_faults()
 
-    def received(self, end: RelayEnd, data: bytes) -> None:
+    def on_data(self, end: RelayEnd, data: bytes) -> None:
         link = self.forward if end is self.caller_end else self.backward
         link.counters.reads += 1
         link.counters.sent_bytes += len(data)
         if link.fault.cut:
             link.count_blocked(held_bytes=len(data))
-        super().received(end, data)
+        super().on_data(end, data)
 
     def should_read(self, end: RelayEnd) -> bool:
         # Reading continues during a partition, to count the held bytes and to notice callers that give up.
-        return not end.outgoing.full
+        return not end.to_opposite.full
 
-    def received_eof(self, end: RelayEnd) -> bool:
+    def on_eof(self, end: RelayEnd) -> bool:
         """Forward a half-close. Always return True, which keeps the socket open for writing."""
         if self._dialing is None:
             # A partition prevented the connection to the server. On a real network the handshake would have timed out.
             # Keeping such connections would let the retries during a long partition exhaust the connection limit.
             self.reset()
         else:
-            end.outgoing.put(b"", self.now_us())  # delays the EOF like data
-            end.outgoing.end()
+            end.to_opposite.put(b"", self.now_us())  # delays the EOF like data
+            end.to_opposite.end()
             self.pump()
         return True
 
-    def finish(self, end: RelayEnd) -> None:
+    def propagate_close(self, end: RelayEnd) -> None:
         """Close `end` in the same way as the opposite socket was closed: by a reset, a close or a half-close."""
         if self.opposite(end).has_failed:
             end.abort()
@@ -116,7 +116,7 @@ class ServerConnection(Relay):
         else:
             end.write_eof()
 
-    def closed(self) -> None:
+    def on_closed(self) -> None:
         """Clean up after both ends have closed. Repeated calls do nothing."""
         if self._is_closed:
             return

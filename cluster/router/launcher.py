@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.maelstrom.control import LaunchSpec
 from cluster.processes.environment import server_environment
-from cluster.runtime.platform.marks import mark_environment
+from cluster.runtime.platform.marks import inherited_mark_variables
 
 EXIT_CANNOT_EXECUTE: Final = 127
 HANDOVER_PIPES: Final = 4  # the number of file descriptors that a `Handover` carries
@@ -77,7 +77,7 @@ def _create_files(data_dir: Path, files: dict[str, str]) -> None:
 
 
 def _build_environment(spec: LaunchSpec) -> dict[str, str]:
-    environment = dict(os.environ) if spec.server is None else server_environment() | mark_environment()
+    environment = dict(os.environ) if spec.server is None else server_environment() | inherited_mark_variables()
     environment.pop("PYTHONPATH", None)
     if spec.python_path:
         environment["PYTHONPATH"] = os.fsdecode(spec.python_path)

@@ -50,7 +50,7 @@ from cluster.router.pipes import (
 from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.router.quiescence import QuiescenceWait
 from cluster.router.stderr_log import StderrLog
-from cluster.telemetry.control import SetPlan, SetRate
+from cluster.telemetry.control import SetFaultPlan, SetRate
 from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 
 _TICK_US: Micros = 50 * MS
@@ -168,7 +168,7 @@ class Router:
 
     def _handle_control(self, message: control.ToRouter) -> None:
         match message:
-            case SetPlan(plan=plan):
+            case SetFaultPlan(plan=plan):
                 self._network.set_plan(plan)
             case SetRate(rate=rate):
                 self._engine.set_rate(rate)
@@ -178,13 +178,13 @@ class Router:
                 self._engine.paused = set(nodes)
             case control.RunCommand():
                 self._engine.execute(message)
-            case control.DrainOutput(request=request, node=node):
+            case control.DrainOutput(request_id=request, node=node):
                 self._drain(node)
                 self._report_stderr()
                 self._outbox.send(control.Response(request))
-            case control.AwaitQuiescence(request=request, node=node) if node in self._pipes:
+            case control.AwaitQuiescence(request_id=request, node=node) if node in self._pipes:
                 self._wait = QuiescenceWait(request, self._pipes[node], self._clock.machine_us)
-            case control.AwaitQuiescence(request=request):
+            case control.AwaitQuiescence(request_id=request):
                 self._outbox.send(control.Response(request))
 
     def _poll_quiescence(self, wait: QuiescenceWait) -> None:

@@ -12,15 +12,15 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.check.formats import entries
+from cluster.check.formats import parse_entries
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.history_checker import STEPS_MAX, check_history
 from cluster.check.initial_values import UNSTATED
-from cluster.check.models import State
+from cluster.check.models import Value
 from cluster.check.operations import Operations, build_operations, build_operations_streaming
 from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
-from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_workload
+from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_non_register
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.history_input import TEXT_SOURCE_NAME, OpenHistory, read_entries, source_name
@@ -43,8 +43,8 @@ class CheckOptions(NamedTuple):
 
     model: str = ""
     format: str = ""
-    steps: int = STEPS_MAX
-    initial: State = UNSTATED
+    steps_max: int = STEPS_MAX
+    initial: Value = UNSTATED
     workload: str = ""
     consistency: tuple[str, ...] = ()
 
@@ -57,17 +57,17 @@ class CheckObserver:
         return nullcontext()
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
-        """Wrap `entries`, unchanged, in an iterator that reports the progress of reading."""
+        """Wrap `parse_entries`, unchanged, in an iterator that reports the progress of reading."""
         return entries
 
-    def checker_callback(self, operations: int) -> Callable[[int, int], None]:
+    def start_register_check(self, operations: int) -> Callable[[int, int], None]:
         """Report the start of a register check of `operations` operations, and return its progress callback.
 
         The callback receives the number of operations checked and the number of search steps so far.
         """
         return lambda checked, steps: None
 
-    def report_checking(self, operations: int) -> None:
+    def start_workload_check(self, operations: int) -> None:
         """Report the start of any other check. Such a check reports no further progress."""
         return
 
@@ -90,7 +90,7 @@ def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> Reg
     started_s = time.perf_counter()
     with translate_errors(TEXT_SOURCE_NAME):
         skipped = SkipReasons()
-        parser = entries(text, options.format, skipped)
+        parser = parse_entries(text, options.format, skipped)
         return _check(OpenHistory("", parser, skipped, None, parser), options, observer, started_s)
 
 
@@ -117,7 +117,7 @@ def _check(
     if options.workload:
         is_workload = options.workload != REGISTER_WORKLOAD
     else:
-        is_workload, records = peek_is_workload(history.entries)
+        is_workload, records = peek_is_non_register(history.entries)
         history = history._replace(entries=records)
     check = _check_workload if is_workload else _check_registers
     return check(history, options, observer, started_s)
@@ -130,7 +130,7 @@ def _check_workload(
         operations = load_operations(observer.track_reading(history.entries), history.skipped)
         workload = options.workload or detect_workload(operations)
         _reject_unused_options(history.display_name, workload, options)
-        observer.report_checking(len(operations))
+        observer.start_workload_check(len(operations))
         recorded_models = history.recorded_workload.consistency if history.recorded_workload else ()
         result = check_workload(workload, operations, options.consistency or recorded_models)
     return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
@@ -144,7 +144,7 @@ def _check_registers(
         operations = _load_registers(history, options, observer)
     # A lab begins with an empty store.
     initial = None if history.recorded_workload is not None and options.initial == UNSTATED else options.initial
-    result = check_history(operations, options.steps, initial, observer.checker_callback(operations.count))
+    result = check_history(operations, options.steps_max, initial, observer.start_register_check(operations.count))
     return RegisterReport(operations, result, _elapsed_ms(started_s))
 
 

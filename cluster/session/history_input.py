@@ -7,11 +7,11 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.check.formats import detect_format, entries, jsonl
+from cluster.check.formats import detect_format, jsonl, parse_entries
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.line_limits import LineLimits
 from cluster.core.errors import UsageError
-from cluster.session.recording_format import MARK
+from cluster.session.recording_format import HEADER_PREFIX
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.input_limits import HISTORY_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
@@ -34,9 +34,9 @@ class OpenHistory(NamedTuple):
 
     path: str  # "" if the history is not read from a file
     entries: Iterator[HistoryEntry]
-    skipped: SkipReasons  # why input was skipped; it grows as `entries` is consumed
+    skipped: SkipReasons  # why input was skipped; it grows as `parse_entries` is consumed
     recorded_workload: RecordedWorkload | None  # None unless the source is a recording
-    reader: Iterator[HistoryEntry]  # the original `entries`, kept for `close` in case a caller wraps them
+    reader: Iterator[HistoryEntry]  # the original `parse_entries`, kept for `close` in case a caller wraps them
 
     def close(self) -> None:
         """Free the text of a partly read history."""
@@ -63,16 +63,16 @@ def read_entries(
     if Path(path).is_dir():
         inside = next((str(file) for name in _JEPSEN_HISTORY_FILES if (file := Path(path, name)).is_file()), "")
         raise UsageError(f"{path} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
-    if path != "-" and starts_with(path, MARK):
+    if path != "-" and starts_with(path, HEADER_PREFIX):
         return _read_recording(path, skipped, warn)
     data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check)
-    if data.startswith(MARK):
+    if data.startswith(HEADER_PREFIX):
         if path == "-" or not Path(path).is_file():
             raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
         raise UsageError(f"{path} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN_MAGIC):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return entries(_decode(data, format_name), format_name, skipped), None
+    return parse_entries(_decode(data, format_name), format_name, skipped), None
 
 
 def _decode(data: bytes, format_name: str) -> str:
@@ -105,7 +105,7 @@ def _read_recording(
             raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
         if recording.damage_warning:
             warn(recording.damage_warning)
-        first = recording.event(0) if recording.count else None
+        first = recording.event(0) if recording.event_count else None
         run = (
             RecordedWorkload(first.workload, first.consistency) if isinstance(first, LabOpened) else RecordedWorkload()
         )

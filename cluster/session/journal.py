@@ -22,7 +22,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.net.wire import encode_event_frames, encode_history_frames
-from cluster.session.recording_format import MAGIC as MAGIC
+from cluster.session.recording_format import CURRENT_HEADER as CURRENT_HEADER
 from cluster.session.recording_format import with_checksum, wrap_in_history_frame
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_json import to_json_record
@@ -45,8 +45,8 @@ class Journal:
         self._unwritten_lines: list[HistoryLine] = []
         self._turns: list[bytes] = []
         self._file: BinaryIO | None = _open_locked_file(path)
-        self._file.write(MAGIC)
-        self._bytes = len(MAGIC)
+        self._file.write(CURRENT_HEADER)
+        self._bytes = len(CURRENT_HEADER)
 
     def write(self, event: Event) -> None:
         self._unwritten_events.append(event)

@@ -49,7 +49,7 @@ from cluster.telemetry.control import (
     Welcome,
 )
 from cluster.telemetry.events import Event, LabClosed
-from cluster.telemetry.specs import LabSpec, NotOpened, Opened
+from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 from cluster.telemetry.view import ClusterView
 
 _STARTUP_TIMEOUT_S = 15.0
@@ -188,9 +188,9 @@ class LiveSession:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
         self._connection.send(CONTROL, SetBreakpoints(patterns))
 
-    def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
+    def resume_lab(self, nodes_dropping_message: tuple[NodeId, ...] = ()) -> None:
         """Resume a frozen lab. The given nodes drop the message at which a breakpoint stopped them."""
-        self._connection.send(CONTROL, ResumeNodes(drop_at))
+        self._connection.send(CONTROL, ResumeNodes(nodes_dropping_message))
 
     def pause_events(self) -> None:
         """Pause the event stream, but stay attached."""
@@ -369,12 +369,12 @@ class _Connection(FramedConnection[ControlMessage]):
 # ---- supervisor startup and exit ----------------------------------------------------------------------------------
 
 
-def _decode_startup_response(body: bytes) -> Opened:
+def _decode_startup_response(body: bytes) -> StartupSucceeded:
     """Decode the supervisor's startup response. Raise `UsageError` or `EnvironmentFailed` if it reports a failure."""
     match STARTUP_RESPONSE.decode_body(body):
-        case Opened() as opened:
+        case StartupSucceeded() as opened:
             return opened
-        case NotOpened(reason=reason, usage=usage):
+        case StartupFailed(reason=reason, is_usage_error=usage):
             raise UsageError(reason) if usage else EnvironmentFailed(reason)
 
 

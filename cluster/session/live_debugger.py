@@ -17,12 +17,12 @@ from contextlib import asynccontextmanager
 from typing import Any, Final
 
 from cluster.causes import debug_commands
-from cluster.causes.debugger import Answer, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.debugger import CommandResult, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.descriptions import describe_message, format_seconds
 from cluster.causes.lab.breakpoints import can_break_on
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.patterns import Hit, Pattern
+from cluster.causes.patterns import Match, Pattern
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -70,13 +70,13 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._for_us = for_us
         self._breakpoints: tuple[Pattern, ...] = ()
         self._breakpoint_hits: list[BreakpointReached] = []
-        self._held: dict[int, Hit] = {}  # the messages at which nodes have stopped, by id, in order of arrival
+        self._held: dict[int, Match] = {}  # the messages at which nodes have stopped, by id, in order of arrival
         self._drop_at: set[NodeId] = set()  # the nodes that drop their held message when the lab resumes
         self._stopped: set[NodeId] = set()  # the nodes that the kernel reports as stopped
         self._freeze_changes = 0  # the number of freezes and resumes so far
         self._results: dict[int, CommandDone] = {}
         self._changed = asyncio.Event()
-        self.lost = ""  # why the connection to the lab ended, or ""
+        self.disconnect_reason = ""  # why the connection to the lab ended, or ""
         session.subscribe_to_trace(self._on_trace_report)
         self._over = False
         self._is_running = self._is_halt_requested = False
@@ -102,7 +102,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 self.run.merge_until(now_us() - _REPORT_LAG_US)
                 self._changed.set()
         except LostSupervisor as error:
-            self.lost = str(error)
+            self.disconnect_reason = str(error)
         self._over = True
         self._changed.set()
 
@@ -117,11 +117,11 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             case CommandDone(client_name=self._session.name, request=request):
                 self._results[request] = event
             case LabClosed(reason=reason):
-                self.lost = self.lost or f"the lab stopped: {reason}"
+                self.disconnect_reason = self.disconnect_reason or f"the lab stopped: {reason}"
 
     def _on_trace_report(self, report: TraceBatch | BreakpointReached) -> None:
         if isinstance(report, TraceBatch):
-            self.run.add_reports(report.node, report.body, report.missed)
+            self.run.add_reports(report.node, report.body, report.dropped_count)
         else:
             self._breakpoint_hits.append(report)
 
@@ -130,8 +130,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         try:
             async with asyncio.timeout(timeout_s):
                 while not condition():
-                    if self.lost or self._over:
-                        raise EnvironmentFailed(self.lost or "the lab has stopped")
+                    if self.disconnect_reason or self._over:
+                        raise EnvironmentFailed(self.disconnect_reason or "the lab has stopped")
                     self._changed.clear()
                     await self._changed.wait()
         except TimeoutError:
@@ -183,7 +183,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         await self._freeze()
         return stopped and not self._is_halt_requested
 
-    def halt(self) -> bool:
+    def interrupt(self) -> bool:
         """Interrupt the current command so that it freezes the lab. Return whether the lab was running."""
         self._is_halt_requested = self._is_running
         self._changed.set()
@@ -196,21 +196,21 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
-    async def execute(self, text: str) -> Answer:
+    async def execute_live(self, text: str) -> CommandResult:
         """Execute any debugger command, including those that run or change the cluster."""
         request = debug_commands.parse_command(text, PROTOCOLS)
         handler = _HANDLERS.get(type(request))
         if handler is not None:
             return await handler(self, request)
         if self.step == self.run.steps_available:
-            self._current_hit = next(iter(self._held.values()), None)  # the subject of a bare `why`
-        return self.answer(text)
+            self._current_match = next(iter(self._held.values()), None)  # the subject of a bare `why`
+        return self.execute(text)
 
     def unsupported_reason(self, request: debug_commands.DebuggerCommand) -> str:
         """Return the error message for a command that a live cluster cannot execute."""
         return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
-    async def _go_to(self, request: debug_commands.GoTo) -> Answer:
+    async def _go_to(self, request: debug_commands.GoTo) -> CommandResult:
         """Execute `to`: run the lab until the requested pattern, time or invariant violation is reached."""
         position = request.position
         if position.pattern is not None:
@@ -228,7 +228,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             raise UsageError("a live run has no final step; use 'continue 5s' to run for a given time")
         raise UsageError(CANNOT_GO_BACK_TEXT)
 
-    async def _run_to_pattern(self, pattern: Pattern) -> Answer:
+    async def _run_to_pattern(self, pattern: Pattern) -> CommandResult:
         """Run the lab until the pattern or a breakpoint matches. Raise `NotReached` at the time limit."""
         start_step = self.run.steps_available
         if can_break_on(pattern):
@@ -236,21 +236,23 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             stopped = await self._run_then_freeze(self._for_us)
             self._set_breakpoints(*self._breakpoints)
         else:
-            stopped = await self._run_then_freeze(self._for_us, lambda: next(self.run.hits(pattern, start_step), None))
+            stopped = await self._run_then_freeze(
+                self._for_us, lambda: next(self.run.find_matches(pattern, start_step), None)
+            )
         if not stopped:
             raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
         return self._describe_stop(start_step, (*self._breakpoints, pattern))
 
-    async def _step_forward(self, request: debug_commands.MoveBySteps) -> Answer:
+    async def _step_forward(self, request: debug_commands.MoveBySteps) -> CommandResult:
         """Run the lab until the next message arrives at a node, and repeat that `request.steps` times."""
         if request.steps < 0:
             raise UsageError(CANNOT_GO_BACK_TEXT)
-        answer = self._answer_with("cluster frozen")
+        answer = self._build_result("cluster frozen")
         for _ in range(request.steps):
             answer = await self._run_to_pattern(Pattern(text="message", event="message"))
         return answer
 
-    async def _continue_for(self, request: debug_commands.Continue) -> Answer:
+    async def _continue_for(self, request: debug_commands.Continue) -> CommandResult:
         start_step = self.run.steps_available
         stopped = await self._run_then_freeze(request.duration_us or self._for_us)
         if stopped:
@@ -260,11 +262,11 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             if self._is_halt_requested
             else f"after {format_seconds(request.duration_us or self._for_us)}; no breakpoint was hit"
         )
-        return self._answer_with(
+        return self._build_result(
             f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {reason}"
         )
 
-    def _describe_stop(self, start_step: int, patterns: tuple[Pattern, ...]) -> Answer:
+    def _describe_stop(self, start_step: int, patterns: tuple[Pattern, ...]) -> CommandResult:
         """Describe where the cluster stopped after it resumed from step `start_step`."""
         at = f"step {self.step}, {format_seconds(self.run.at_us(self.step))}"
         for breakpoint_hit in self._breakpoint_hits:
@@ -275,19 +277,19 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             )
             if sent is not None:
                 text = f"{breakpoint_hit.node} stopped before reading {describe_message(PROTOCOLS, sent)}"
-                self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
+                self._held[sent.number] = Match(self.step + 1, self.step, text, sent.number)
         if self._held:
             first, *others = (hit.text for hit in self._held.values())
-            return self._answer_with(f"{at}: {first}", *(f"  and {other}" for other in others))
-        found = [(hit, pattern) for pattern in patterns for hit in self.run.hits(pattern, start_step)]
+            return self._build_result(f"{at}: {first}", *(f"  and {other}" for other in others))
+        found = [(hit, pattern) for pattern in patterns for hit in self.run.find_matches(pattern, start_step)]
         if not found:
-            return self._answer_with(f"{at}: cluster frozen")
+            return self._build_result(f"{at}: cluster frozen")
         hit, pattern = min(found, key=lambda match: match[0].step)
         self.step = hit.step
         self._current_pattern = pattern
-        return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
+        return self._build_result(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
-    async def _update_breakpoints(self, request: debug_commands.Break) -> Answer:
+    async def _update_breakpoints(self, request: debug_commands.Break) -> CommandResult:
         """Add a breakpoint or clear all of them, if requested, and list the breakpoints."""
         if request.pattern is not None:
             if not can_break_on(request.pattern):
@@ -300,16 +302,16 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         elif request.remove_all:
             self._breakpoints = ()
         self._set_breakpoints(*self._breakpoints)
-        return self._answer_with(
+        return self._build_result(
             *([f"breakpoint: {pattern.text}" for pattern in self._breakpoints] or ["no breakpoints"])
         )
 
     def _set_breakpoints(self, *patterns: Pattern) -> None:
         self._session.set_breakpoints(tuple([pattern.text for pattern in patterns]))
 
-    async def _drop(self, request: debug_commands.Drop) -> Answer:
+    async def _drop(self, request: debug_commands.Drop) -> CommandResult:
         """Mark a held message, by default the first, to be dropped when the lab resumes."""
-        number = request.message or next(iter(self.held), 0)
+        number = request.message_id or next(iter(self.held), 0)
         delivery = self.run.find_message(number)
         if number not in self.held or delivery is None:
             raise UsageError(
@@ -317,9 +319,9 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 "stop at the message first, as in 'to VoteResponse'"
             )
         self._drop_at.add(delivery.sent.receiver)
-        return self._answer_with(f"m{number} will be dropped when the cluster resumes")
+        return self._build_result(f"m{number} will be dropped when the cluster resumes")
 
-    async def _run_lab_command(self, request: debug_commands.LabCommand) -> Answer:
+    async def _run_lab_command(self, request: debug_commands.LabCommand) -> CommandResult:
         """Run a lab command such as `crash n1`. Resume the lab meanwhile if the command needs running nodes."""
         command = request.command
         if isinstance(command, _FREEZE_COMMANDS):
@@ -337,9 +339,9 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         await self._freeze()
         if not done.ok:
             raise UsageError(done.answer)
-        return self._answer_with(done.answer)
+        return self._build_result(done.answer)
 
-    async def _undo(self, request: debug_commands.Undo) -> Answer:
+    async def _undo(self, request: debug_commands.Undo) -> CommandResult:
         """End the newest fault, as the lab command `undo` does."""
         return await self._run_lab_command(debug_commands.LabCommand(model.Undo()))
 
@@ -376,7 +378,7 @@ async def open_live_debugger(
         raise group.exceptions[0] from None
 
 
-_HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
+_HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[CommandResult]]]] = {
     debug_commands.GoTo: LiveDebugger._go_to,
     debug_commands.MoveBySteps: LiveDebugger._step_forward,
     debug_commands.Continue: LiveDebugger._continue_for,

@@ -26,7 +26,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import HISTORY_US
 from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import EMPTY, ClusterView
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
@@ -49,14 +49,14 @@ class Playback:
 
     def __init__(self, recording: Recording) -> None:
         self.recording = recording
-        self.note = recording.damage_warning
+        self.damage_warning = recording.damage_warning
         self.speed = 1.0
         self.playing = False
         self._event_count = 1  # the first event opens the lab: nothing can be shown before it
         self._view = fold(EMPTY, recording.event(0))
         self.initial = self._view
         self._checkpoints: dict[int, ClusterView] = {1: self._view}
-        self._checkpoint_interval = max(500, -(-recording.count // _CHECKPOINTS_MAX))
+        self._checkpoint_interval = max(500, -(-recording.event_count // _CHECKPOINTS_MAX))
         self._has_full_checkpoints = recording.frames[-1].offset <= _FULL_CHECKPOINTS_BYTES_MAX
         self._anchor = (time.monotonic(), recording.began_us)  # a wall-clock time, and the recording time then
         self._changed = asyncio.Event()
@@ -98,7 +98,7 @@ class Playback:
     # ---- playback controls --------------------------------------------------------------------------------------
 
     @property
-    def position_us(self) -> Micros:
+    def playback_time_us(self) -> Micros:
         return self._playback_timestamp_us() - self.recording.began_us
 
     @property
@@ -106,14 +106,14 @@ class Playback:
         return self.recording.ended_us - self.recording.began_us
 
     @property
-    def position(self) -> Position:
+    def progress(self) -> PlaybackProgress:
         """A progress summary: the playback time, the recording's length and its chapters (see `step_chapter`)."""
         outline = self.recording.outline
-        return Position(self.position_us, self.length_us, outline.chapter_at(self._event_count), outline)
+        return PlaybackProgress(self.playback_time_us, self.length_us, outline.chapter_at(self._event_count), outline)
 
     @property
     def at_end(self) -> bool:
-        return self._event_count >= self.recording.count
+        return self._event_count >= self.recording.event_count
 
     def pause(self) -> None:
         self._move_anchor()
@@ -131,14 +131,14 @@ class Playback:
         self.speed = min(max(speed, SPEEDS[0]), SPEEDS[-1])
         self._changed.set()
 
-    def seek(self, position_us: Micros) -> ClusterView:
+    def seek(self, playback_time_us: Micros) -> ClusterView:
         """Move to a playback time."""
-        at_us = self.recording.began_us + min(max(position_us, 0), self.length_us)
+        at_us = self.recording.began_us + min(max(playback_time_us, 0), self.length_us)
         return self._move_to_event(max(1, self.recording.count_events_until(at_us)), at_us)
 
     def step(self, events: int = 1) -> ClusterView:
         """Move forward by a number of events, or back if it is negative, and pause."""
-        number = min(max(self._event_count + events, 1), self.recording.count)
+        number = min(max(self._event_count + events, 1), self.recording.event_count)
         view = self._move_to_event(number, None)
         self.playing = False
         return view
@@ -164,7 +164,7 @@ class Playback:
         later = [count for count in begins if count > self._event_count]
         earlier = [count for count in begins if count < self._event_count]
         view = self._move_to_event(
-            min(later, default=self.recording.count) if chapters > 0 else max(earlier, default=1), None
+            min(later, default=self.recording.event_count) if chapters > 0 else max(earlier, default=1), None
         )
         self.playing = False
         return view
@@ -179,19 +179,19 @@ class Playback:
         event = self.recording.event(self._event_count - 1)
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__).lower()
         node = getattr(event, "node", "")
-        return f"event {self._event_count} of {self.recording.count}: {name}" + (f", {node}" if node else "")
+        return f"event {self._event_count} of {self.recording.event_count}: {name}" + (f", {node}" if node else "")
 
     def _find_next_line(self, matches: Callable[[LogLine], bool]) -> int:
         """Return the event count at which the next matching log line appears, or the total if there is none."""
         view = self._view
         for count, event in enumerate(
-            self.recording.events(self._event_count, self.recording.count), self._event_count + 1
+            self.recording.events(self._event_count, self.recording.event_count), self._event_count + 1
         ):
             total = view.log_total
             view = fold(view, event)
             if view.log_total > total and matches(view.log[-1]):
                 return count
-        return self.recording.count
+        return self.recording.event_count
 
     def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
         """Return the event count at which the previous matching log line appears, or 1 if there is no such line."""
@@ -245,7 +245,7 @@ class Playback:
             return ()
         now = self._playback_timestamp_us()
         batch: list[Event] = []
-        while self._event_count < self.recording.count and len(batch) < _BATCH_EVENTS_MAX:
+        while self._event_count < self.recording.event_count and len(batch) < _BATCH_EVENTS_MAX:
             event = self.recording.event(self._event_count)
             if event.at_us > now:
                 break

@@ -13,7 +13,7 @@ from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import is_node_id
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
-from cluster.telemetry.traffic import OWN
+from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.text.escaping import quote_path
 
 END_OF_TIME_US: Final = 1 << 62  # later than any timestamp
@@ -26,7 +26,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     _reject_servers(opened, name)
-    if opened.kind == OWN:
+    if opened.kind == KIND_USER_NODES:
         raise UsageError(
             f"{name} was recorded by `faultline own`; to view its messages: faultline replay {quote_path(name)}"
         )
@@ -37,12 +37,12 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
         )
     # `over`: the lab has ended, so the trace is never trimmed.
     run = RecordedRun(opened, over=True)
-    for event in recording.events(1, recording.count):
+    for event in recording.events(1, recording.event_count):
         run.add_event(event)
     for turns in recording.trace_batches():
         _check_node_name(turns.node, name)
         try:
-            run.add_reports(turns.node, turns.body, turns.missed)
+            run.add_reports(turns.node, turns.body, turns.dropped_count)
         except ProtocolError as error:
             raise UsageError(f"{name}: {error} (it may have been recorded by another faultline version)") from error
     # Move all queued reports into the trace.
@@ -64,7 +64,7 @@ def load_observed_run(recording: Recording) -> ObservedRun:
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     _reject_servers(opened, recording.path)
     run = ObservedRun(opened, over=True)
-    for event in recording.events(1, recording.count):
+    for event in recording.events(1, recording.event_count):
         run.add_event(event)
     run.merge_until(END_OF_TIME_US)
     return run

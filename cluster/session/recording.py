@@ -168,7 +168,7 @@ class Recording:
         self._histories = index.histories
         self._chapter_events = index.chapter_events
         self._turns = index.turns
-        events = self.count if self.frames else 0
+        events = self.event_count if self.frames else 0
         damage_note = (
             f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"
             if index.damaged
@@ -240,7 +240,7 @@ class Recording:
         return body
 
     @property
-    def count(self) -> int:
+    def event_count(self) -> int:
         """The total number of events."""
         return self.frames[-1].first_event + self.frames[-1].event_count
 
@@ -268,7 +268,7 @@ class Recording:
         """Return the number of events that come before the first event with a timestamp later than `at_us`."""
         frame_index = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.latest_us)
         if frame_index == len(self.frames):
-            return self.count
+            return self.event_count
         frame = self.frames[frame_index]
         newest = self.frames[frame_index - 1].latest_us if frame_index else 0
         for number in range(frame.first_event, frame.first_event + frame.event_count):

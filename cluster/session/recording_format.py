@@ -26,14 +26,14 @@ from cluster.core.errors import UNDECODABLE, NewerFormat, ProtocolError, UsageEr
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
-from cluster.telemetry.control import ControlMessage, EventBatch, History, TraceBatch
+from cluster.telemetry.control import ControlMessage, EventBatch, HistoryBatch, TraceBatch
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.legacy import upgrade_event
 
 VERSION: Final = 1
-MARK: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
-MAGIC: Final = MARK + b"%d\n" % VERSION
+HEADER_PREFIX: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
+CURRENT_HEADER: Final = HEADER_PREFIX + b"%d\n" % VERSION
 # The start of a frame body: its msgpack array length and type tag. The checksum adds one item to the array.
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 # The second "hist" prefix, with one more item, is that of a wrapped trace batch.
@@ -44,8 +44,8 @@ _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
 _UNKNOWN_TYPES_SHOWN_MAX = 5
-_HEADER_PATTERN = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
-_HEADER_BYTES_MAX: Final = len(MARK) + 7
+_HEADER_PATTERN = re.compile(re.escape(HEADER_PREFIX) + rb"([1-9]\d{0,5})\n")
+_HEADER_BYTES_MAX: Final = len(HEADER_PREFIX) + 7
 
 
 def read_header(file: BinaryIO, name: str) -> int:
@@ -56,9 +56,8 @@ def read_header(file: BinaryIO, name: str) -> int:
     head = file.read(_HEADER_BYTES_MAX)
     if (found := _HEADER_PATTERN.match(head)) is None:
         packed = "; it is compressed: decompress it first with gunzip" if head.startswith(b"\x1f\x8b") else ""
-        raise UsageError(
-            f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}"
-        )
+        problem = "a recording with a damaged header" if head.startswith(HEADER_PREFIX) else "not a recording"
+        raise UsageError(f"{name} is {problem}{packed}")
     if (version := int(found[1])) > VERSION:
         raise NewerFormat(name, "recording", version, VERSION)
     return found.end()
@@ -118,12 +117,12 @@ def decode_frame(body: bytes) -> FrameContent | None:
         return FrameContent(events=tuple(map(upgrade_event, message.events)))
     if isinstance(message, TraceBatch):
         return FrameContent(trace_batch=message)
-    return FrameContent(history_lines=message.lines) if isinstance(message, History) else None
+    return FrameContent(history_lines=message.lines) if isinstance(message, HistoryBatch) else None
 
 
 # The type tags of the frames and of the events that this release knows. A frame is encoded as a `ControlMessage`, the
 # type of the messages that a running lab sends.
-KNOWN_MESSAGE_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
+KNOWN_FRAME_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
 KNOWN_EVENT_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(Event))
 _TYPE_TAG: Final = re.compile(r"[a-z][a-z0-9+-]{1,30}\Z")
 _ITEMS_DECODER = msgspec.msgpack.Decoder(tuple[msgspec.Raw, ...])
@@ -135,7 +134,7 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
     """Decode a frame item by item, skipping unknown types. Return None if it is damaged."""
     try:
         kind, *fields = _ITEMS_DECODER.decode(body)
-        if new := _unknown_type_name(kind, KNOWN_MESSAGE_TAGS):
+        if new := _unknown_type_name(kind, KNOWN_FRAME_TAGS):
             return FrameContent(unknown_types=(new,))
         if _TAG_DECODER.decode(kind) != "heard":
             return None

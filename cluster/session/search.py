@@ -40,8 +40,8 @@ class Search:
         until_s = time.monotonic() + time_limit_s
         at_us = list(self.hits.at_us)
         lines = self.hits.count
-        while self._next_event < self._recording.count and time.monotonic() < until_s:
-            last = min(self._next_event + _EVENTS_PER_DEADLINE_CHECK, self._recording.count)
+        while self._next_event < self._recording.event_count and time.monotonic() < until_s:
+            last = min(self._next_event + _EVENTS_PER_DEADLINE_CHECK, self._recording.event_count)
             for event in self._recording.events(self._next_event, last):
                 total = self._view.log_total
                 self._view = fold(self._view, event)
@@ -52,5 +52,5 @@ class Search:
                 if not at_us or position_us - at_us[-1] > self._min_distance_us:
                     at_us.append(position_us)
             self._next_event = last
-        self.hits = SearchMatches(tuple(at_us), lines, is_complete=self._next_event == self._recording.count)
+        self.hits = SearchMatches(tuple(at_us), lines, is_complete=self._next_event == self._recording.event_count)
         return self.hits

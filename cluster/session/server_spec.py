@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.commands.dialect import LAB, OWN_LAB, Dialect, server_dialect
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, server_dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
@@ -21,12 +21,12 @@ from cluster.servers.config import check_workload
 from cluster.servers.loading import load_server_file, require_programs
 from cluster.servers.model import Server, ServerFile
 from cluster.telemetry.servers import count_ports, nodes_by_target_name
-from cluster.telemetry.specs import LabSpec, OwnSpec
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
 
 NO_WORKLOAD: Final = "none"
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
 
-_DEFAULT_OPTIONS = OwnSpec(command=())  # each server has its own command in the file
+_DEFAULT_OPTIONS = UserNodeOptions(command=())  # each server has its own command in the file
 _REDIS_PROGRAMS = ("redis-server", "valkey-server")
 
 
@@ -41,7 +41,7 @@ def build_server_spec(
     keep: bool = False,
     allow_external: bool = False,
     ready_timeout_us: Micros = READY_TIMEOUT_US,
-    options: OwnSpec = _DEFAULT_OPTIONS,
+    options: UserNodeOptions = _DEFAULT_OPTIONS,
 ) -> LabSpec:
     """Read a server file, and return the specification of its lab.
 
@@ -65,7 +65,7 @@ def build_server_spec(
     require_programs(file)
     return LabSpec(
         nodes=len(file.nodes),
-        members=file.nodes,
+        node_names=file.nodes,
         initial_voters=tuple(server.node for server in file.servers if server.role) or file.nodes,
         seed=seed,
         keep=keep,
@@ -73,7 +73,7 @@ def build_server_spec(
         workload_rate=rate if file.workload else 0.0,
         clients=clients or max(1, 2 * sum(server.client is not None for server in file.servers)),
         preloads=("cluster.router.servers.process",),
-        own=replace(
+        user_nodes=replace(
             options,
             command=(),
             workload=file.workload,
@@ -86,9 +86,13 @@ def build_server_spec(
 
 def dialect_of(spec: LabSpec) -> Dialect:
     """Return the *dialect* of a lab that has not started yet: the commands and targets that its script may use."""
-    if spec.own is None:
+    if spec.user_nodes is None:
         return LAB
-    return OWN_LAB if spec.own.servers is None else server_dialect(nodes_by_target_name(spec.own.servers.servers))
+    return (
+        USER_NODE_LAB
+        if spec.user_nodes.servers is None
+        else server_dialect(nodes_by_target_name(spec.user_nodes.servers.servers))
+    )
 
 
 def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:

@@ -1,6 +1,6 @@
 """The handshake between a new supervisor and the process that started it, over pipes.
 
-The supervisor reads a `LabSpec`, and responds with `Opened` or `NotOpened`.
+The supervisor reads a `LabSpec`, and responds with `StartupSucceeded` or `StartupFailed`.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ import msgspec
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
-from cluster.telemetry.specs import LabSpec, NotOpened, Opened
+from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 
-STARTUP_RESPONSE: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
+STARTUP_RESPONSE: Codec[StartupSucceeded | StartupFailed] = Codec(StartupSucceeded | StartupFailed)
 
 
 def read_spec(stream: BinaryIO) -> LabSpec:

@@ -17,8 +17,8 @@ from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS
 from cluster.sim.clients import SLOTS_PER_CLIENT, Client
 from cluster.sim.world import World
-from cluster.telemetry.events import AckedCounted
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.events import AckedWritesVerified
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.violations import ViolationDetail
 
 CHECK_NAME = "acked"  # the name under which a loss is reported; a live lab uses the same name
@@ -37,7 +37,7 @@ class Auditor(Client):
         super().__init__(world, 0, 10 * MS)
         self._remaining_reads: list[Operation] = [
             *(Get(key) for key in world.checker.recent_keys),
-            Scan(SLOT_PREFIX, SLOTS_PER_CLIENT * max(_SCAN_CLIENTS_MIN, len(world.clients))),
+            Scan(SINGLE_WRITER_KEY_PREFIX, SLOTS_PER_CLIENT * max(_SCAN_CLIENTS_MIN, len(world.clients))),
         ]
         self._acked_before_read: dict[str, int] = {}
         self.violation: Violation | None = None
@@ -80,7 +80,7 @@ class Auditor(Client):
             last_key = reply.items[-1][0]
             acked = {slot: number for slot, number in acked.items() if slot <= last_key}
         count = check_acked_writes(acked, {slot: int(value) for slot, value in reply.items if slot in acked})
-        world.checker.check_event(AckedCounted(world.now, count.acked_slots, count.lost_slots, count.examples))
+        world.checker.check_event(AckedWritesVerified(world.now, count.acked_slots, count.lost_slots, count.examples))
         if count.first_lost is None:
             return
         key, acknowledged, present = count.first_lost

@@ -26,7 +26,7 @@ class Blame(msgspec.Struct, frozen=True):
 
 def can_blame(setup: Setup) -> bool:
     """Check whether the run has injected bugs and all of them can be fixed mid-run."""
-    return bool(setup.mistakes) and set(setup.mistakes).isdisjoint(ClientPolicy.__struct_fields__)
+    return bool(setup.injected_bugs) and set(setup.injected_bugs).isdisjoint(ClientPolicy.__struct_fields__)
 
 
 def find_culprit_step(setup: Setup, invariant: str, detected_at_step: int) -> Blame:
@@ -34,13 +34,14 @@ def find_culprit_step(setup: Setup, invariant: str, detected_at_step: int) -> Bl
 
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
     """
-    if not setup.mistakes:
+    if not setup.injected_bugs:
         raise UsageError(
             "'blame' requires a run with an injected bug (--break); use 'why violation' or 'compare' instead"
         )
     if not can_blame(setup):
         raise UsageError(
-            f"{', '.join(setup.mistakes)}: 'blame' does not support client-side bugs, which cannot be fixed mid-run"
+            f"{', '.join(setup.injected_bugs)}: 'blame' does not support client-side bugs, "
+            f"which cannot be fixed mid-run"
         )
     # Each replay stops injecting faults at the step where the violation was detected, and then runs the final checks.
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, detected_at_step))

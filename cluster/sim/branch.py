@@ -14,7 +14,7 @@ from typing import Final
 
 from cluster.causes.debug_commands import ALIASES
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.patterns import Match, Pattern, find_matches
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.check.violation import Violation
 from cluster.commands import display_command
@@ -60,7 +60,7 @@ class Branch:
     @property
     def injected_bugs(self) -> tuple[str, ...]:
         """The names of the injected bugs."""
-        return self.setup.mistakes
+        return self.setup.injected_bugs
 
     @property
     def steps_available(self) -> int:
@@ -135,16 +135,16 @@ class Branch:
     def _is_received_or_lost(self, number: int) -> bool:
         message = self.trace.find_message(number)
         return (
-            self._stepped_run.world.last_event_id >= number
+            self._stepped_run.world.last_callback_id >= number
             if message is None
             else bool(message.received or message.lost)
         )
 
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+    def find_matches(self, pattern: Pattern, after: int) -> Iterator[Match]:
         """Yield each occurrence of `pattern` after step `after`, simulating further steps on demand."""
         while True:
             known = self.steps_available
-            yield from find_hits(self.trace, pattern, after)
+            yield from find_matches(self.trace, pattern, after)
             if self.over:
                 return
             after = max(after, known)

@@ -22,7 +22,7 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.hot_keys import HOT_KEY_COUNT
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.histories import completion_fields, invocation_value
-from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -190,7 +190,8 @@ class Client:
         self._values_written += 1
         if roll >= _PUT_PERCENT + _CAS_PERCENT:
             return Put(
-                f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written)
+                f"{SINGLE_WRITER_KEY_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}",
+                str(self._values_written),
             )
         key = self._world.hot_keys.next(self._rng)
         value = f"c{self.number}.{self._values_written}"
@@ -299,7 +300,7 @@ class Client:
             self._last_read_values[operation.key] = reply.value
         elif isinstance(operation, OpenSession):
             self._retries.handle_open_reply(reply)
-        elif isinstance(operation, Put) and operation.key.startswith(SLOT_PREFIX):
+        elif isinstance(operation, Put) and operation.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             self.acked_slots[operation.key] = int(operation.value)
 
     def _choose_next_node(self, reply: Reply) -> None:

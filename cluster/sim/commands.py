@@ -13,7 +13,7 @@ from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
+from cluster.telemetry.script.leader_request import LeaderCommand, encode_command
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -68,7 +68,7 @@ def send_to_leader(world: World, leader: NodeId | None, command: LeaderCommand) 
     added = added_nodes(command)
     if not world.hosts.keys() >= set(added):
         raise UsageError(f"a simulation cannot create nodes: increase --nodes to include {', '.join(added)}")
-    verb, argument = encode_order(command)
+    verb, argument = encode_command(command)
     world.hosts[leader].send_command(verb, argument)
     world.checker.counters.transfers += isinstance(command, model.Transfer)
 
@@ -82,7 +82,7 @@ def added_nodes(command: BaseCommand) -> tuple[NodeId, ...]:
 
 def _heal(world: World, command: model.Heal) -> None:
     """End the faults that the command selects."""
-    faults = world.leases.matching(command)
+    faults = world.active_faults.matching(command)
     if not faults and command.targets:
         raise UsageError(f"no fault affects {', '.join(command.targets)}")
     for fault in faults:
@@ -93,7 +93,7 @@ def _undo(world: World, issuer: str) -> None:
     """Revert the issuer's newest fault or `tune` command."""
     if world.tuner.undo(issuer) is not None:
         return
-    newest = world.leases.newest_of(issuer)
+    newest = world.active_faults.newest_of(issuer)
     if newest is None:
         raise UsageError(NOTHING_TO_UNDO)
     world.fault_injector.end(newest.id, "healed")

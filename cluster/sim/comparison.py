@@ -16,11 +16,11 @@ from typing import Final
 import msgspec
 
 from cluster.causes.descriptions import describe_turn, format_seconds
-from cluster.causes.questions import claims_at_step
 from cluster.causes.rendering import format_count, format_violation, render
+from cluster.causes.step_claims import claims_at_step
 from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
-from cluster.telemetry.turns import Record, Turn
+from cluster.telemetry.turns import TraceRecord, Turn
 
 _LINES_PER_STEP_MAX: Final = 4  # for each branch, in the description of the first differing step
 
@@ -68,14 +68,14 @@ def _first_different_step(base: Branch, other: Branch) -> int | None:
     return min((step for step in steps if step is not None), default=None)
 
 
-def _first_difference(left: Sequence[Record], right: Sequence[Record]) -> int | None:
+def _first_difference(left: Sequence[TraceRecord], right: Sequence[TraceRecord]) -> int | None:
     for pair in zip_longest(left, right):
         if _comparison_key(pair[0]) != _comparison_key(pair[1]):
             return min(record.step for record in pair if record is not None)
     return None
 
 
-def _comparison_key(record: Record | None) -> object:
+def _comparison_key(record: TraceRecord | None) -> object:
     """Return the part of a trace record that must be equal in both branches."""
     # A turn's sent messages are omitted, because they follow from its input and its time.
     return (

@@ -15,10 +15,10 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from cluster.causes import debug_commands
-from cluster.causes.debugger import NO_TURN_TEXT, Answer, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.descriptions import format_seconds
-from cluster.causes.questions import claims_at_step, writes_submitted_at
 from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.step_claims import claims_at_step, writes_submitted_at
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
@@ -50,43 +50,43 @@ class Debugger(ReadOnlyDebugger[Branch]):
     def branches(self) -> Mapping[str, Branch]:
         return self._branches
 
-    def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
+    def _show_listing(self, nodes: Sequence[NodeId], part: str) -> CommandResult:
         """Describe one part of each node's state, such as "log" or "store".
 
         The parts listed in `PART_DESCRIBERS` are not recorded as the run advances. To read one of them, this method
         replays the run up to the current step.
         """
         if part not in PART_DESCRIBERS:
-            return super()._show_part(nodes, part)
+            return super()._show_listing(nodes, part)
         hosts = self.run.world_at(self.step).hosts
-        return self._answer_with(
+        return self._build_result(
             *(line for node in nodes for line in (f"{node} {part}", *describe_node_part(hosts[node], part)))
         )
 
-    def _why_with_hint(self, request: debug_commands.Why) -> Answer:
+    def _why_with_hint(self, request: debug_commands.Why) -> CommandResult:
         """Answer `why`. If it explains a violation that `blame` can analyze, append `BLAME_HINT` to the text."""
         answer = self._why(request)
         if request.violation and can_blame(self.run.setup):
             return msgspec.structs.replace(answer, text=(*answer.text, BLAME_HINT))
         return answer
 
-    def _blame(self, request: debug_commands.Blame) -> Answer:
+    def _blame(self, request: debug_commands.Blame) -> CommandResult:
         outcome = self.run.outcome()
         violation = outcome.violation
         if violation is None:
             raise NotReached(f"no violation to analyze: all invariants hold for {self.run.steps_available:,} steps")
         blame = find_culprit_step(self.run.setup, violation.check_name, self.run.violation_step)
         self.step = blame.step
-        several = len(self.run.setup.mistakes) > 1
-        bug_names = " and ".join(self.run.setup.mistakes)
+        several = len(self.run.setup.injected_bugs) > 1
+        bug_names = " and ".join(self.run.setup.injected_bugs)
         bugs = "the bugs are" if several else "the bug is"
         reasons = render_reasons(
             [*claims_at_step(self.run.trace, blame.step), *writes_submitted_at(self.run.trace, blame.step)]
         )
         causes = "cause" if several else "causes"
-        return self._answer_with(
+        return self._build_result(
             f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {bug_names} {causes} the violation",
-            *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_TURN_TEXT)]),
+            *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_PROTOCOL_EVENT_TEXT)]),
             f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.invariant)}). "
             "If the fix comes later, the violation still occurs.",
             f"Found by bisection in {blame.runs} runs; other steps may also cause the violation.",
@@ -95,10 +95,10 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     # ---- branches -----------------------------------------------------------------------------------------------
 
-    def _drop_or_delay(self, request: debug_commands.Drop | debug_commands.DelayMessage) -> Answer:
-        if not request.message:
-            request = msgspec.structs.replace(request, message=self._next_message())
-        number = request.message
+    def _drop_or_delay(self, request: debug_commands.Drop | debug_commands.DelayMessage) -> CommandResult:
+        if not request.message_id:
+            request = msgspec.structs.replace(request, message_id=self._next_message())
+        number = request.message_id
         message = self.run.trace.find_message(number)
         end = None if message is None else message.received or message.lost
         if message is None or message.sent.step > self.step:
@@ -119,8 +119,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     def _next_message(self) -> int:
         """Return the id of the selected message, or else of the message that the next step delivers."""
-        if self._current_hit is not None and self._current_hit.message:
-            number = self._current_hit.message
+        if self._current_match is not None and self._current_match.message_id:
+            number = self._current_match.message_id
             if any(turn.trigger == number for turn in self.run.trace.turns_at(self.step)):
                 self.step -= 1  # go back to before the delivery, where the message can still be dropped
             return number
@@ -135,7 +135,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             )
         return numbers[0]
 
-    def _apply_command(self, request: debug_commands.LabCommand) -> Answer:
+    def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         command = request.command
         if isinstance(command, model.Skew | model.Drift) and sample_environment(self.run.setup).lease_reads:
             raise UsageError(
@@ -143,7 +143,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             )
         return self._create_branch(request)
 
-    def _create_branch(self, action: StepAction, detail: str = "") -> Answer:
+    def _create_branch(self, action: StepAction, detail: str = "") -> CommandResult:
         """Create a branch that applies an action before the next step, and switch to it.
 
         `detail` is extra text for the answer that announces the branch.
@@ -158,7 +158,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         branch.advance_to(self.step + 1)
         self._branches[name] = branch
         self._switch_branch(branch, self.step)
-        return self._answer_with(
+        return self._build_result(
             f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{detail}"
         )
 
@@ -167,7 +167,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         self.run = branch
         self.step = step
 
-    def _switch_or_list(self, request: debug_commands.Branches) -> Answer:
+    def _switch_or_list(self, request: debug_commands.Branches) -> CommandResult:
         if request.name:
             branch = self._get_branch(request.name)
             self._switch_branch(branch, self._last_steps.get(branch.name, self.step))
@@ -181,9 +181,9 @@ class Debugger(ReadOnlyDebugger[Branch]):
                 else "original run"
             )
             listing.append(f"{marker} {branch.name}  {origin}")
-        return self._answer_with(*listing)
+        return self._build_result(*listing)
 
-    def _undo(self, request: debug_commands.Undo) -> Answer:
+    def _undo(self, request: debug_commands.Undo) -> CommandResult:
         """Return to the parent branch, at the step where the current branch began."""
         if not self.run.parent:
             raise UsageError("nothing to undo: this is the original run")
@@ -195,7 +195,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             raise UsageError(f"unknown branch {name!r} (choose from {', '.join(self.branches)})")
         return self.branches[name]
 
-    def _compare(self, request: debug_commands.Compare) -> Answer:
+    def _compare(self, request: debug_commands.Compare) -> CommandResult:
         other = request.name or self.run.parent
         if not other:
             raise UsageError(
@@ -203,16 +203,16 @@ class Debugger(ReadOnlyDebugger[Branch]):
                 "or injecting a fault (such as 'crash leader')"
             )
         comparison = compare_branches(self._get_branch(other), self.run)
-        answer = self._answer_with(*comparison.divergence, *comparison.consequences)
-        return msgspec.structs.replace(answer, summary_line=len(comparison.divergence))
+        answer = self._build_result(*comparison.divergence, *comparison.consequences)
+        return msgspec.structs.replace(answer, first_ui_line=len(comparison.divergence))
 
-    def _save(self, request: debug_commands.Save) -> Answer:
+    def _save(self, request: debug_commands.Save) -> CommandResult:
         outcome = self.run.outcome()
         self._write(request.file, repro_written(build_repro(outcome)))
         command = f"faultline sim --repro {quote_path(request.file)}"
-        return self._answer_with(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
+        return self._build_result(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
 
-    handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **ReadOnlyDebugger.handlers,
         debug_commands.Drop: _drop_or_delay,
         debug_commands.DelayMessage: _drop_or_delay,

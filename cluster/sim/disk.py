@@ -176,7 +176,7 @@ def _plan_stages(group: list[Persist]) -> list[Stage]:
     last = None
     for at, persist in enumerate(group):
         if persist.snapshot is not None:
-            term = msgspec.structs.replace(persist, truncate_from=None, entries=(), installed=False, commit=0)
+            term = msgspec.structs.replace(persist, truncate_from=None, entries=(), is_leader_snapshot=False, commit=0)
             stages += [[*group[begin:at], term], persist.snapshot]
             begin = at
             last = persist

@@ -52,7 +52,7 @@ def sample_environment(setup: Setup) -> SimEnvironment:
         fault_gap_us=rng.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
         fault_duration_us=rng.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
     )
-    if setup.calm:
+    if setup.uniform_environment:
         sampled = msgspec.structs.replace(
             sampled,
             latency_us=200,
@@ -79,5 +79,5 @@ def _sample_fault_kinds(setup: Setup) -> tuple[str, ...]:
     share = rng.choice((0.3, 0.6, 1.0))
     # Sample for every kind, allowed or not, so that excluding one kind does not change the choice of the others.
     rolls = {fault: rng.random() for fault in FAULTS}
-    kept = tuple(fault for fault in setup.faults if rolls[fault] < share)
-    return kept or tuple(sorted(setup.faults, key=rolls.__getitem__)[:1])
+    kept = tuple(fault for fault in setup.fault_kinds if rolls[fault] < share)
+    return kept or tuple(sorted(setup.fault_kinds, key=rolls.__getitem__)[:1])

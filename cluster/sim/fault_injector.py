@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.core.types import Micros, NodeId
-from cluster.faults.leases import Lease
+from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
-from cluster.telemetry.events import ENDED_BY_CRASH, FaultBegan, FaultEnded, PlanChanged
+from cluster.telemetry.events import ENDED_BY_CRASH, FaultBegan, FaultEnded, FaultPlanChanged
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
 if TYPE_CHECKING:
@@ -28,13 +28,13 @@ class FaultInjector:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._faults = world.leases
+        self._faults = world.active_faults
 
-    def start(self, command: model.Fault, roster: Roster, issuer: str) -> Lease:
+    def start(self, command: model.Fault, roster: Roster, issuer: str) -> ActiveFault:
         """Start a fault whose targets have been resolved to nodes. Raise `UsageError` if it would change nothing."""
         world = self._world
         world.trace_hasher.add((world.now, command.verb))
-        fault = self._faults.grant(command, roster, "", issuer, world.now)
+        fault = self._faults.add(command, roster, "", issuer, world.now)
         self._count_fault(command)
         world.checker.check_event(world.record_event(_build_fault_began(fault)))
         if isinstance(command, model.Crash):
@@ -43,13 +43,13 @@ class FaultInjector:
         self._apply_change(fault)
         return fault
 
-    def register_repetition(self, every: model.Every, roster: Roster, issuer: str) -> Lease:
+    def register_repetition(self, every: model.Repeat, roster: Roster, issuer: str) -> ActiveFault:
         """List an `every` command among the active faults, so that `heal` can stop it.
 
         The caller runs the repeated command, and calls `end` when the repetition expires.
         """
         world = self._world
-        fault = self._faults.grant(every, roster, "", issuer, world.now)
+        fault = self._faults.add(every, roster, "", issuer, world.now)
         world.checker.notify_listener(world.record_event(_build_fault_began(fault)))
         return fault
 
@@ -60,7 +60,7 @@ class FaultInjector:
         world.trace_hasher.add((world.now, command.verb))
         for node in command.targets:
             world.hosts[node].disk.wipe()
-        fault_id = self._faults.next_id()
+        fault_id = self._faults.allocate_id()
         began = FaultBegan(world.now, fault_id, "wipe", command.canonical(), "", command.targets, 0, issuer)
         world.checker.check_event(world.record_event(began))
         self._report_end(fault_id, "done", "the data on disk is lost")
@@ -68,7 +68,7 @@ class FaultInjector:
     def end(self, fault_id: int, reason: str) -> None:
         """End an active fault. `reason` is reported in its `FaultEnded` event."""
         fault = self._faults.end(fault_id)
-        self._report_end(fault_id, reason, fault.residue)
+        self._report_end(fault_id, reason, fault.lasting_damage)
         self._apply_change(fault)
 
     def restart(self, nodes: tuple[NodeId, ...]) -> None:
@@ -92,9 +92,9 @@ class FaultInjector:
     ) -> None:
         """Remove `nodes` from all faults of one kind, and end the faults that have no targets left."""
         world = self._world
-        ended, narrowed = self._faults.release(kind, nodes)
+        ended, narrowed = self._faults.remove_targets(kind, nodes)
         for fault in ended:
-            self._report_end(fault.id, reason, fault.residue)
+            self._report_end(fault.id, reason, fault.lasting_damage)
         for fault in narrowed:
             world.checker.check_event(world.record_event(_build_fault_began(fault, world.now)))
         for fault in (*ended, *narrowed):
@@ -103,7 +103,7 @@ class FaultInjector:
     def _end_pauses_of(self, crashed: tuple[NodeId, ...]) -> None:
         """Remove the `crashed` nodes from all pause faults."""
         world = self._world
-        ended, narrowed = self._faults.release(model.Pause, crashed)
+        ended, narrowed = self._faults.remove_targets(model.Pause, crashed)
         for fault in ended:
             self._report_end(fault.id, ENDED_BY_CRASH, "")
         for fault in narrowed:
@@ -129,7 +129,7 @@ class FaultInjector:
             case _:
                 counters.link_faults += 1
 
-    def _apply_change(self, changed: Lease) -> None:
+    def _apply_change(self, changed: ActiveFault) -> None:
         """Update the hosts and links after one fault has started, ended or lost a target."""
         if changed.plan.links or changed.plan.nodes:
             self._apply_link_clock_and_disk_faults()
@@ -146,7 +146,7 @@ class FaultInjector:
         for host in world.hosts.values():
             host.set_fault(node_faults.get(host.node, NodeFault(host.node)))
         if world.checker.has_listener:
-            world.checker.notify_listener(PlanChanged(world.now, plan, partition_sides(plan, world.hosts)))
+            world.checker.notify_listener(FaultPlanChanged(world.now, plan, partition_sides(plan, world.hosts)))
 
     def _apply_crashes_and_pauses(self) -> None:
         crashed = set[NodeId]()
@@ -169,7 +169,7 @@ class FaultInjector:
                 host.resume()
 
 
-def _build_fault_began(fault: Lease, changed_us: Micros = 0) -> FaultBegan:
+def _build_fault_began(fault: ActiveFault, changed_us: Micros = 0) -> FaultBegan:
     return FaultBegan(
         fault.began_us,
         fault.id,

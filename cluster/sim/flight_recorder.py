@@ -25,10 +25,10 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.observed import ObservedInput, ObservedMessage
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, LostMessage, Record, SentMessage, Turn, Value
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, LostMessage, SentMessage, TraceRecord, Turn, Value
 
 ITEMS_MAX: Final = 10_000  # events, turns and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
@@ -92,7 +92,7 @@ class _FlightRecorder:
             event = replace(event, at_us=event.at_us + 1)
         self._append(event)
 
-    def add_trace_record(self, record: Record) -> None:
+    def add_trace_record(self, record: TraceRecord) -> None:
         """Add a turn or a lost message from the debugger's trace to the window."""
         if isinstance(record, Turn):
             self._add_turn(record)
@@ -127,7 +127,7 @@ class _FlightRecorder:
                 self._initial_events.pop((e.FaultBegan, fault), None)
             case e.FaultBegan(id=fault) as event:
                 self._fold_into_initial_state((e.FaultBegan, fault), event)
-            case e.LabOpened() | e.PlanChanged() | e.MembershipReported() as event:
+            case e.LabOpened() | e.FaultPlanChanged() | e.MembershipReported() as event:
                 self._fold_into_initial_state((type(event),), event)
             case e.ProcessChanged(node=node) | e.RoleReported(node=node) | e.NodeState(node=node) as event:
                 self._fold_into_initial_state((type(event), node), event)
@@ -166,7 +166,7 @@ class _FlightRecorder:
 
     def _encodable_turns_and_losses(self) -> Iterator[tuple[NodeId, RawTurn | LossReport]]:
         for node, fields in self._initial_fields.items():
-            yield node, capture_turn(self._window_start_us, self._window_start_us, RECORD, fields)
+            yield node, capture_turn(self._window_start_us, self._window_start_us, TRACE_STARTED, fields)
         for item in self._window:
             if isinstance(item, LossReport):
                 yield item.sender, item

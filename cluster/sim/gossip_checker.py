@@ -14,7 +14,7 @@ from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sa
 from cluster.check.violation import Violation
 from cluster.core.types import Micros
 from cluster.sim.run_checker import ViolationFound
-from cluster.telemetry.events import Belief, Event
+from cluster.telemetry.events import Event, PeerStatus
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -60,7 +60,7 @@ class GossipChecker:
     def check_hosts_if_due(self) -> None:
         """Check all running nodes, at most once per gossip interval."""
         world = self._world
-        if len(world.leases):
+        if len(world.active_faults):
             self._convergence.restart_measurement()
         if world.now < self._next_sample_us:
             return
@@ -79,7 +79,7 @@ class GossipChecker:
         gossip = replica.gossip
         # The monitors read neither φ nor the countdown, which are costly to compute.
         beliefs = [
-            Belief(
+            PeerStatus(
                 peer,
                 -1,
                 replica.detector.alive(peer),

@@ -20,18 +20,18 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.core.clock import NodeClock
 from cluster.core.effects import (
+    ClientBatch,
+    EmitEvent,
     FromClient,
-    FromClients,
-    Order,
+    OperatorCommand,
     ReplicaInput,
-    Report,
     Retune,
     SendGossip,
     SendPeer,
     SendReply,
 )
 from cluster.core.errors import FaultlineError, InvariantViolation
-from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
+from cluster.core.raft.ready import Persist, Persisted, ProcessResumed, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import NodeFault
@@ -182,7 +182,7 @@ class Host:
         self._backlog = []
         if gap_us > world.policy.freeze_gap_us:
             world.checker.check_event(ClockGap(self.node, world.now, gap_us))
-            self.handle_input(Froze(gap_us))
+            self.handle_input(ProcessResumed(gap_us))
         for input in backlog:
             if world.turn_recorder is not None:
                 world.turn_recorder.record_input_dequeued(self)
@@ -207,7 +207,7 @@ class Host:
     def send_command(self, verb: str, argument: str) -> None:
         """Pass an operator command to the replica. It is ignored if the process is down or paused."""
         if self.replica is not None and not self.paused:
-            self.handle_input(Order(verb, argument))
+            self.handle_input(OperatorCommand(verb, argument))
 
     def _report_process_state(self, state: str, reason: str) -> None:
         world = self._world
@@ -248,7 +248,7 @@ class Host:
         if epoch == self.epoch and self._request_batch:
             batch = self._request_batch
             self._request_batch = []
-            self.deliver(FromClients(tuple(batch)))
+            self.deliver(ClientBatch(tuple(batch)))
 
     def _on_durable(self, token: int) -> None:
         self.deliver(Persisted(token))
@@ -284,7 +284,7 @@ class Host:
         if replica.due_us < self._timer_node_us:
             self._arm_timer(replica.due_us)
 
-    def _emit_event(self, report: Report) -> None:
+    def _emit_event(self, report: EmitEvent) -> None:
         self._world.checker.check_node_event(self, report.event)
 
     def _persist(self, persist: Persist) -> None:
@@ -298,7 +298,7 @@ class Host:
         if client is not None:
             client.on_reply_sent(effect.token, effect.reply, self.node)
 
-    def protocol_now(self) -> Micros:
+    def node_time_us(self) -> Micros:
         """Return the time on the node's own clock, which has an offset, and possibly injected skew and drift."""
         now = self._world.now
         return (now if self._clock is None else self._clock.now(now)) + self._clock_offset_us
@@ -328,8 +328,8 @@ class Host:
             due_us = world.now + clock.until(due_us, world.now)
         # Wait at least 1 µs, so that a timer that is always due cannot stop simulation time.
         self._timer_sim_us = due_us = max(due_us, world.now + 1)
-        world.last_event_id += 1
-        heappush(world.event_queue, (due_us, world.last_event_id, self._timer_fired, due_us))
+        world.last_callback_id += 1
+        heappush(world.callback_queue, (due_us, world.last_callback_id, self._timer_fired, due_us))
 
     def _timer_fired(self, due_us: Micros) -> None:
         if due_us != self._timer_sim_us:
@@ -339,7 +339,7 @@ class Host:
         if replica is None or self.paused:
             return
         due_us = replica.deadline()
-        if due_us <= self.protocol_now():
+        if due_us <= self.node_time_us():
             self.handle_input(_TICK)
         else:
             self._arm_timer(due_us)
@@ -348,7 +348,7 @@ class Host:
 _TICK = Tick()
 _EFFECT_HANDLERS: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
-    Report: Host._emit_event,
+    EmitEvent: Host._emit_event,
     SendReply: Host._send_reply,
     SendGossip: Host._send_gossip,
 }

@@ -72,7 +72,7 @@ class LeaderRequests:
             if self._is_queued(entry):
                 continue
             timed_out = self._world.now >= entry.deadline_us
-            if result := entry.request.conclude(view) if timed_out else entry.request.evaluate(view):
+            if result := entry.request.result_on_timeout(view) if timed_out else entry.request.poll_result(view):
                 self._open.remove(entry)
                 entry.on_result(result)
             elif not entry.is_attempt_due and entry.request.recipient(view) is not None:

@@ -84,10 +84,10 @@ class Link:
             if at_us < self._last_us:
                 at_us = self._last_us
             self._last_us = at_us
-        world.last_event_id += 1
-        heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
+        world.last_callback_id += 1
+        heappush(world.callback_queue, (at_us, world.last_callback_id, deliver, message))
         if world.turn_recorder is not None:
-            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
 
     def send_gossip(self, message: GossipMessage) -> None:
         """Send a gossip message as a datagram, without ordering."""
@@ -97,7 +97,7 @@ class Link:
         world = self._world
         world.call_later(self._latency_us + int(self._random() * self._jitter_us), self._deliver_gossip, message)
         if world.turn_recorder is not None:
-            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
 
     def _send_faulty(self, message: Any, deliver: Callable[[Any], None], in_order: bool) -> None:
         fault = self.fault
@@ -115,20 +115,20 @@ class Link:
             at_us = world.now + self._latency_us + int(self._random() * self._jitter_us) + delay_us + wait_us
             if in_order and not fault.reorder:
                 at_us = self._last_us = max(at_us, self._last_us)
-            world.last_event_id += 1
-            heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
+            world.last_callback_id += 1
+            heappush(world.callback_queue, (at_us, world.last_callback_id, deliver, message))
             if world.turn_recorder is not None:
-                world.turn_recorder.record_message_sent(self, message, world.last_event_id)
+                world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
 
     def _lose_before_sending(self, message: Any, reason: str) -> None:
         """Drop a message at the sender. `reason` is a value of `LostMessage.cause`."""
         world = self._world
         world.checker.dropped += 1
-        world.last_event_id += 1
+        world.last_callback_id += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.record_message_sent(self, message, world.last_event_id)
+            world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
             world.turn_recorder.record_message_lost(
-                world.last_event_id, "sender", reason, self.fault.lease if self.fault is not None else 0
+                world.last_callback_id, "sender", reason, self.fault.fault_id if self.fault is not None else 0
             )
 
     def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:

@@ -60,4 +60,4 @@ def describe_node_part(host: Host, part: str) -> list[str]:
         return [f"{host.node} is down"]
     if host.replica.raft is None:
         return [f"{host.node} is not a Raft member and has no log"]
-    return PART_DESCRIBERS[part](host, host.replica.raft, host.protocol_now())
+    return PART_DESCRIBERS[part](host, host.replica.raft, host.node_time_us())

@@ -18,7 +18,7 @@ import msgspec
 from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand, parse_command
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.commands import Command, model
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from cluster.sim.commands import execute_command
 from cluster.sim.network import Link
@@ -49,8 +49,8 @@ def _step_action_text(action: StepAction) -> str:
     if isinstance(action, LabCommand):
         return action.command.canonical()
     if isinstance(action, DelayMessage):
-        return f"late m{action.message} {write_duration(action.delay_us)}"
-    return f"drop m{action.message}"
+        return f"late m{action.message_id} {format_exact_duration(action.delay_us)}"
+    return f"drop m{action.message_id}"
 
 
 def parse_override(text: str) -> Override:
@@ -72,7 +72,7 @@ def _execute_user_command(world: World, command: Command) -> None:
         return
     if why := unsupported_reason(command, world.setup.members):
         raise UsageError(why)
-    if isinstance(command, model.Expect | model.Every):
+    if isinstance(command, model.Expect | model.Repeat):
         raise UsageError(f"{command.verb} works only in a script: use faultline sim --script")
     execute_command(world, command)
 
@@ -82,11 +82,11 @@ def apply_step_action(world: World, action: StepAction) -> None:
     if isinstance(action, LabCommand):
         _execute_user_command(world, action.command)
         return
-    heap = world.event_queue
-    at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message), None)
+    heap = world.callback_queue
+    at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message_id), None)
     link = None if at is None else getattr(heap[at][2], "__self__", None)
     if at is None or not isinstance(link, Link):
-        raise UsageError(f"message m{action.message} is not in flight before step {world.steps + 1}")
+        raise UsageError(f"message m{action.message_id} is not in flight before step {world.steps + 1}")
     due_us, number, deliver, message = heap[at]
     if isinstance(action, Drop):
         heap[at] = due_us, number, link.lose, message  # at the same time, so that all other steps keep their numbers

@@ -80,7 +80,7 @@ class Repro(msgspec.Struct, frozen=True, kw_only=True):
 def build_repro(outcome: Outcome) -> Repro:
     """Build the repro of a finished run. This runs the simulation once more, to record it."""
     violation = outcome.violation or _NO_VIOLATION
-    setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, faults=())
+    setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, fault_kinds=())
     return Repro(
         format=f"faultline repro {VERSION}",
         simulator_revision=SIMULATOR_REVISION,

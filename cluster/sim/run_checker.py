@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, cast
 
 from cluster.check.invariants import MONITORS, Monitors
-from cluster.check.linearizability import LiveChecker
+from cluster.check.live_checker import LiveChecker
 from cluster.check.violation import Violation
 from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent, VerdictChanged
 from cluster.core.raft.ready import (
@@ -39,7 +39,7 @@ from cluster.telemetry.events import (
     TermRun,
     TuningChanged,
 )
-from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 
@@ -160,7 +160,7 @@ class RunChecker:
         if replica is None or replica.raft is None:
             return
         if self._run_listener is not None:
-            now = host.protocol_now()
+            now = host.node_time_us()
             self.check_event(build_node_state(replica, host.metrics(now), now, self._world.now))
             return
         # Fast path for a run without a listener: fill in only the fields that the monitors read.
@@ -186,7 +186,7 @@ class RunChecker:
         if host.last_checked_state is None or host.last_checked_state[-2] is not runs:
             host.reported_term_runs = tuple([TermRun(first, term) for first, term in runs])
         host.last_checked_state = state_summary
-        now = host.protocol_now()
+        now = host.node_time_us()
         self.check_event(
             NodeState(
                 host.node,
@@ -232,7 +232,7 @@ class RunChecker:
                 self.counters.acked += 1
         elif kind == "info":
             self.counters.unknown += 1
-        if line.key.startswith(SLOT_PREFIX):
+        if line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             self.notify_listener(line)
             return  # a slot has one writer, and is checked by the auditor
         if kind == "invoke" and line.key not in self._recent_hot_keys:
@@ -254,7 +254,7 @@ class RunChecker:
                 return
             del self._recent_hot_keys[oldest]
             self._last_forgotten_generation = generation_of_key(oldest)
-            if (violation := self._checker.forget(oldest)) is not None:
+            if (violation := self._checker.finish_key(oldest)) is not None:
                 raise ViolationFound(violation)
 
     def finish(self) -> None:

@@ -40,7 +40,7 @@ def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
         policy = Policy(raft=raft)
     else:
         policy = Policy(raft=raft, gossip=GossipPolicy(interval_us=_SLOW_GOSSIP_INTERVAL_US), detect=_SLOW_DETECTOR)
-    return with_tuning(with_bugs(policy, setup.mistakes), setup.tuning)
+    return with_tuning(with_bugs(policy, setup.injected_bugs), setup.tuning)
 
 
 def _sample_gossip_policy(setup: Setup) -> GossipPolicy:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from types import MappingProxyType
 
 from cluster.commands import Command, parse, parse_script
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.environment import SimEnvironment
 from cluster.sim.rng import SeededRng
@@ -65,7 +65,7 @@ class _FaultGenerator:
 
     def pick_duration_clause(self) -> str:
         """Return a `for DURATION` clause with a random duration."""
-        return f"for {write_duration(max(MS, self.rng.long_tailed_us(self.typical_duration_us)) // MS * MS)}"
+        return f"for {format_exact_duration(max(MS, self.rng.long_tailed_us(self.typical_duration_us)) // MS * MS)}"
 
     def pick_node(self) -> str:
         return f"n{1 + self.rng.randrange(self.nodes)}"
@@ -135,9 +135,9 @@ def _generate_short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
         )
         term_us = rng.between(20, 250) * MS
         sequence.append(
-            (rng.between(150, 500) * MS, f"cut {leader_side} | rest for {write_duration(term_us + 30 * MS)}")
+            (rng.between(150, 500) * MS, f"cut {leader_side} | rest for {format_exact_duration(term_us + 30 * MS)}")
         )
-        sequence.append((term_us, f"crash leader for {write_duration(rng.between(200, 1_200) * MS)}"))
+        sequence.append((term_us, f"crash leader for {format_exact_duration(rng.between(200, 1_200) * MS)}"))
     return sequence
 
 
@@ -166,10 +166,10 @@ def _generate_lingering_leader(generator: _FaultGenerator) -> FaultSequence:
     delay_ms = rng.choice((100, 150, 200))
     delayed_us = rng.between(100, 400) * MS
     mute_us = rng.between(300, 900) * MS
-    duration = write_duration(delayed_us + mute_us)
+    duration = format_exact_duration(delayed_us + mute_us)
     return [
         (0, f"slow rest > leader {delay_ms}ms ±{delay_ms // 5}ms for {duration}"),
-        (delayed_us, f"cut leader > rest for {write_duration(mute_us)}"),
+        (delayed_us, f"cut leader > rest for {format_exact_duration(mute_us)}"),
     ]
 
 
@@ -197,7 +197,7 @@ def _generate_disk_fault(generator: _FaultGenerator) -> FaultSequence:
     if rng.chance(0.2):
         # A power loss while the disks are busy loses any write that was acknowledged before it was synced.
         victims = rng.choice(("all", "all", "majority", "followers"))
-        down = f"crash {victims} for {write_duration(rng.between(50, 500) * MS)}"
+        down = f"crash {victims} for {format_exact_duration(rng.between(50, 500) * MS)}"
         return [
             (0, f"disk {rng.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
             (rng.between(20, 450) * MS, down),

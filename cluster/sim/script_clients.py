@@ -10,7 +10,7 @@ from cluster.core.kv.ops import Get, Operation, Put, Reply
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.clients import SLOTS_PER_CLIENT, TIMEOUTS_US, Client
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 
 if TYPE_CHECKING:
@@ -37,7 +37,10 @@ class SteadyWriter(Client):
 
     def _choose_operation(self) -> Operation:
         self._values_written += 1
-        return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written))
+        return Put(
+            f"{SINGLE_WRITER_KEY_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}",
+            str(self._values_written),
+        )
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         self._schedule_next(STEADY_INTERVAL_US)

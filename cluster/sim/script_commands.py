@@ -13,7 +13,7 @@ import msgspec
 from cluster.commands import display_command, model
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
-from cluster.faults.leases import Lease, describe_ended
+from cluster.faults.fault_table import ActiveFault, describe_ended
 from cluster.sim.commands import NOTHING_TO_UNDO, execute_command
 from cluster.sim.expectations import OpenExpectations
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
@@ -36,7 +36,7 @@ def execute_immediate(
     match command:
         case model.Heal():
             heal = command.resolved(roster)
-            faults = world.leases.matching(heal)
+            faults = world.active_faults.matching(heal)
             if heal == model.Heal():
                 expectations.cancel_all_repeated()
             else:
@@ -48,7 +48,7 @@ def execute_immediate(
         case model.Undo():
             if (reverted := world.tuner.undo(issuer)) is not None:
                 return CommandResult(CommandOutcome.DONE, reverted)
-            fault = world.leases.newest_of(issuer)
+            fault = world.active_faults.newest_of(issuer)
             if fault is None:
                 raise UsageError(NOTHING_TO_UNDO)
             expectations.cancel_repeated([fault.id])
@@ -70,7 +70,7 @@ def execute_immediate(
     return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))
 
 
-def _end_faults(world: World, faults: tuple[Lease, ...], reason: str) -> CommandResult:
+def _end_faults(world: World, faults: tuple[ActiveFault, ...], reason: str) -> CommandResult:
     for fault in faults:
         world.fault_injector.end(fault.id, reason)
     return CommandResult(CommandOutcome.DONE, describe_ended(faults))

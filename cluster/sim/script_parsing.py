@@ -30,8 +30,8 @@ _SUPPORTED = (
 _UNSUPPORTED_REASONS = {
     model.Freeze: "only a live lab can be frozen",
     model.Thaw: "without a node, this command unfreezes a live lab; to resume a paused node, use 'resume NODE'",
-    model.Pace: "a simulation runs in virtual time, so its speed cannot be changed",
-    model.PaceStep: "a simulation runs in virtual time, so its speed cannot be changed",
+    model.SetPace: "a simulation runs in virtual time, so its speed cannot be changed",
+    model.StepPace: "a simulation runs in virtual time, so its speed cannot be changed",
     model.Keep: "a simulation cannot keep running after its script ends",
     model.RunTo: "only a live lab can be frozen",
 }
@@ -59,7 +59,7 @@ def compile_script(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, 
 
 def unsupported_reason(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     """Return the reason why a command cannot be simulated, or "" if it can."""
-    if isinstance(command, model.Every):
+    if isinstance(command, model.Repeat):
         return unsupported_reason(command.command, nodes)
     if not isinstance(command, _SUPPORTED):
         why = _UNSUPPORTED_REASONS.get(type(command), "it needs a live lab")

@@ -88,4 +88,4 @@ def _duration_us(command: model.Command) -> Micros:
     """Return how long an `expect` or `every` command lasts, or 0 for any other command."""
     if isinstance(command, model.Expect):
         return command.window_us
-    return command.for_us if isinstance(command, model.Every) else 0
+    return command.for_us if isinstance(command, model.Repeat) else 0

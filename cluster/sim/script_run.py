@@ -95,7 +95,7 @@ class ScriptRun:
         self.expects_writes = any(
             isinstance(command, model.Expect) and command.condition == "writes" for command in commands
         )
-        may_change_voters = "group" in world.setup.faults or bool(world.setup.schedule)
+        may_change_voters = "group" in world.setup.fault_kinds or bool(world.setup.schedule)
         self.needs_events = may_change_voters or any(
             isinstance(command, model.Expect | LeaderCommand) for command in commands
         )
@@ -171,7 +171,7 @@ class ScriptRun:
         if self._is_repeated(execution):
             self._register_repetition_if_first(execution, roster)
             repetition_id = self._repetition_ids.get(execution.index)
-            if repetition_id is None or repetition_id not in self._world.leases:
+            if repetition_id is None or repetition_id not in self._world.active_faults:
                 return  # the repetition was rejected, was healed or has expired
             issuer = repetition_client_name(repetition_id)
         self.expectations.close_overdue()
@@ -192,18 +192,18 @@ class ScriptRun:
         return roster if self._view.lab is None else msgspec.structs.replace(roster, voters=self._view.lab.voters)
 
     def _is_repeated(self, execution: Execution) -> bool:
-        return isinstance(self._lines[execution.index].command, model.Every)
+        return isinstance(self._lines[execution.index].command, model.Repeat)
 
     def _register_repetition_if_first(self, execution: Execution, roster: Roster) -> None:
         """List a repetition among the active faults just before its first execution, as a live lab does."""
         line = self._lines[execution.index]
-        if isinstance(line.command, model.Every) and execution.at_us == line.at_us:
+        if isinstance(line.command, model.Repeat) and execution.at_us == line.at_us:
             repetition = self._world.fault_injector.register_repetition(line.command, roster, USER_ISSUER)
             self._repetition_ids[execution.index] = repetition.id
 
     def _expire_repetitions(self) -> None:
-        for fault in self._world.leases.expired(self._world.now):
-            if isinstance(fault.command, model.Every):
+        for fault in self._world.active_faults.expired(self._world.now):
+            if isinstance(fault.command, model.Repeat):
                 self._world.fault_injector.end(fault.id, "expired")
 
     def _request_from_leader(self, command: LeaderCommand, roster: Roster, execution: Execution) -> None:

@@ -76,12 +76,12 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     seed: int
     nodes: int = 5
     steps: int = STEPS_DEFAULT
-    faults: tuple[str, ...] = msgspec.field(default=tuple(FAULTS), name="faults")
-    mistakes: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
+    fault_kinds: tuple[str, ...] = msgspec.field(default=tuple(FAULTS), name="faults")
+    injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
     schedule: tuple[str, ...] | None = None
     clients: int = 0
     think_us: Micros = 0
-    calm: bool = msgspec.field(default=False, name="calm")
+    uniform_environment: bool = msgspec.field(default=False, name="calm")
     election_us: tuple[Micros, Micros] | None = None
     script: tuple[str, ...] = ()
     overrides: tuple[str, ...] = ()
@@ -124,22 +124,22 @@ def check_setup(setup: Setup) -> None:
     lower, upper = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
     if not _ELECTION_US_MIN <= lower <= upper:
         raise UsageError(f"invalid election timeout range: {lower} to {upper} µs")
-    for fault in setup.faults:
+    for fault in setup.fault_kinds:
         if fault not in FAULTS:
             names = [*map(display_fault_kind, FAULTS)]
             raise UsageError(
                 f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}"
             )
-    check_bug_names(setup.mistakes)
+    check_bug_names(setup.injected_bugs)
     check_interval_fits_timeout(Tuning.from_policy(Policy()), Tuning.from_policy(with_tuning(Policy(), setup.tuning)))
 
 
 def runs_gossip_checks(setup: Setup) -> bool:
     """Return whether the run tests gossip: `Setup.gossip_checks` is set, or an injected bug requires the test."""
     # Bugs in gossip and in the failure detector require it.
-    return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.mistakes)
+    return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.injected_bugs)
 
 
 def without_bugs(setup: Setup) -> Setup:
     """Return the same run, with the same faults and workload, but with its injected bugs fixed."""
-    return msgspec.structs.replace(setup, mistakes=(), gossip_checks=runs_gossip_checks(setup))
+    return msgspec.structs.replace(setup, injected_bugs=(), gossip_checks=runs_gossip_checks(setup))

@@ -121,9 +121,9 @@ def _without_each_chunk(schedule: tuple[str, ...], size: int) -> Iterator[tuple[
 
 
 def _try_uniform_environment(search: _Search) -> None:
-    """Try a fast, uniform network and fast disks instead of random ones (`Setup.calm`)."""
-    if not search.best.setup.calm:
-        search.keep_if_smaller(search.best_setup_with(calm=True))
+    """Try a fast, uniform network and fast disks instead of random ones (`Setup.uniform_environment`)."""
+    if not search.best.setup.uniform_environment:
+        search.keep_if_smaller(search.best_setup_with(uniform_environment=True))
 
 
 def _reduce_clients(search: _Search) -> None:

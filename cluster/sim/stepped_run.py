@@ -120,7 +120,7 @@ class SteppedRun:
             world.run(steps)
             return
         for _ in range(steps):
-            at_us, callback_id, _, _ = world.event_queue[0]
+            at_us, callback_id, _, _ = world.callback_queue[0]
             turn_recorder.begin_step(world.steps + 1, callback_id, at_us)
             world.run(1)
 

@@ -47,7 +47,7 @@ class Tuner:
         policy = with_tuning(world.policy, command.changes)
         after = Tuning.from_policy(policy)
         check_interval_fits_timeout(before, after)
-        newest_fault_id = max((fault.id for fault in world.leases.active()), default=0)
+        newest_fault_id = max((fault.id for fault in world.active_faults.active()), default=0)
         self._active_tunes.append(_ActiveTune(command.changes, issuer, newest_fault_id))
         changed = self._report_and_broadcast(policy, command.changes, "tune", issuer)
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
@@ -58,7 +58,7 @@ class Tuner:
         Return None if there is none, or if the issuer has a newer active fault, which must be undone first.
         """
         own = [index for index, tune in enumerate(self._active_tunes) if tune.issuer == issuer]
-        fault = self._world.leases.newest_of(issuer)
+        fault = self._world.active_faults.newest_of(issuer)
         if not own or (fault is not None and fault.id > self._active_tunes[own[-1]].newest_fault_id):
             return None
         undone = self._active_tunes.pop(own[-1])
@@ -73,16 +73,16 @@ class Tuner:
     def fix_bugs(self) -> None:
         """Turn off the injected bugs in the base policy, so that the debugger can test if they caused a failure."""
         world = self._world
-        for name in world.setup.mistakes:
+        for name in world.setup.injected_bugs:
             self._base_policy = with_setting(self._base_policy, name, "on" if bug_settings()[name] == "off" else "off")
         world.policy = self._build_effective_policy()
         for host in world.hosts.values():
             # Modify the node directly instead of sending it a `Retune` input: `blame` requires the fix to be the only
             # change to the run.
             if host.replica is not None:
-                host.replica.retune(world.policy.raft)
+                host.replica.set_raft_policy(world.policy.raft)
                 host.replica.gossip.retune(world.policy.gossip)
-                host.replica.detector.retune(world.policy.detect, host.protocol_now())
+                host.replica.detector.retune(world.policy.detect, host.node_time_us())
 
     def _build_effective_policy(self) -> Policy:
         """Apply the changes of the active `tune` commands to the base policy."""

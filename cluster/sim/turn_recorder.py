@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from cluster.core.effects import Effect, ReplicaInput, Report
+from cluster.core.effects import Effect, EmitEvent, ReplicaInput
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
@@ -25,7 +25,7 @@ from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded,
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer, GossipTraceReport
 from cluster.telemetry.input_kinds import START, input_kind, message_kind
-from cluster.telemetry.turns import ExternalEvent, LostMessage, Record, SentMessage, TraceReport, Turn
+from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, TraceRecord, TraceReport, Turn
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -54,7 +54,7 @@ class TurnRecorder:
         step_times_us: The simulation time of each step, indexed by step number.
     """
 
-    def __init__(self, on_record: Callable[[Record], None]) -> None:
+    def __init__(self, on_record: Callable[[TraceRecord], None]) -> None:
         self._on_record = on_record
         self.step_times_us = array("q", (0,))
         self._step = self._callback_id = 0
@@ -107,7 +107,11 @@ class TurnRecorder:
             sent = self._sent
             self._sent = []
             reports: tuple[TraceReport, ...] = tuple(
-                [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
+                [
+                    effect.event
+                    for effect in effects
+                    if type(effect) is EmitEvent and isinstance(effect.event, RaftEvent)
+                ]
             )
             reports += tuple(self._gossip_reports)
             self._gossip_reports = ()
@@ -141,7 +145,7 @@ class TurnRecorder:
         host_state = self._hosts.setdefault(host.node, _HostState())
         self._host = host
         self._input = input
-        self._ahead_us = host.protocol_now() - self._now
+        self._ahead_us = host.node_time_us() - self._now
         # A message has the id of the callback that delivers it, so the trigger also identifies the message.
         self._trigger = self._dequeued_input or self._callback_id
         self._dequeued_input = 0
@@ -204,7 +208,10 @@ class TurnRecorder:
         else:
             cause = "down" if link.target.replica is None else "full"
         self.record_message_lost(
-            self._callback_id, "receiver", cause, link.fault.lease if cause == "cut" and link.fault is not None else 0
+            self._callback_id,
+            "receiver",
+            cause,
+            link.fault.fault_id if cause == "cut" and link.fault is not None else 0,
         )
 
     def record_message_lost(self, message_id: int, location: str, cause: str, fault_id: int) -> None:

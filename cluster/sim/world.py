@@ -17,7 +17,7 @@ from cluster.commands.roster import Roster
 from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
-from cluster.faults.leases import LeaseTable
+from cluster.faults.fault_table import FaultTable
 from cluster.sim.clients import Client
 from cluster.sim.environment import SimEnvironment, sample_environment
 from cluster.sim.fault_injector import FaultInjector
@@ -72,9 +72,9 @@ class World:
         environment = sample_environment(setup)
         self.policy = build_policy(setup, environment)
         self.now: Micros = 0
-        self.last_event_id = 0
+        self.last_callback_id = 0
         self.is_in_step = False
-        self.event_queue: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
+        self.callback_queue: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
         self.steps = self.message_count = self.client_message_count = self.heartbeat_count = self.gossip_count = 0
         self.network_rng = SeededRng(setup.seed, "network")
         self.trace_hasher = TraceHasher()
@@ -87,7 +87,7 @@ class World:
         self.hot_keys = HotKeyChooser()
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
-        self.leases = LeaseTable()
+        self.active_faults = FaultTable()
         self.fault_injector = FaultInjector(self)
         self.schedule_run = ScheduleRun(self, environment)
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
@@ -111,8 +111,8 @@ class World:
 
     def call_later(self, delay_us: Micros, callback: Callable[[Any], None], argument: Any) -> None:
         """Schedule `callback(argument)` to run after `delay_us`."""
-        self.last_event_id += 1
-        heappush(self.event_queue, (self.now + delay_us, self.last_event_id, callback, argument))
+        self.last_callback_id += 1
+        heappush(self.callback_queue, (self.now + delay_us, self.last_callback_id, callback, argument))
 
     def next_token(self) -> int:
         """Return a new id for a client request, by which its response is routed."""
@@ -121,7 +121,7 @@ class World:
 
     def run(self, steps: int) -> None:
         """Run up to `steps` more steps. Raise `ViolationFound` if an invariant is violated."""
-        heap = self.event_queue
+        heap = self.callback_queue
         pop = heappop
         limit = self.steps + steps
         done = self.steps
@@ -172,7 +172,7 @@ class World:
                 self.policy.gossip.fanout,
                 0.0,
                 "",
-                setup.mistakes,
+                setup.injected_bugs,
                 tuning=Tuning.from_policy(self.policy),
             )
         )
@@ -205,7 +205,7 @@ class World:
         self.schedule_run.stop()
         if self.script_run is not None:
             self.script_run.stop()
-        for fault in self.leases.active():
+        for fault in self.active_faults.active():
             self.fault_injector.end(fault.id, "healed")
 
     def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:

@@ -61,7 +61,7 @@ class WalWriter:
         if not (persist.commit and 0 < commit_distance <= COMMIT_DISTANCE_MAX):
             commit_distance = 0
         entries = persist.entries
-        plain = persist.hard is None and persist.truncate_from is None and not persist.installed
+        plain = persist.hard_state is None and persist.truncate_from is None and not persist.is_leader_snapshot
         if (
             plain and entries and _data_bytes(entries) <= RECORD_BODY_BYTES_TARGET
         ):  # by far the most frequent: one record
@@ -97,8 +97,8 @@ class WalWriter:
     def _update_origin(self, persist: Persist) -> None:
         index = self.origin.last_index
         term = self.origin.last_term
-        hard = persist.hard or self.origin.hard
-        if persist.installed and persist.snapshot is not None:
+        hard = persist.hard_state or self.origin.hard
+        if persist.is_leader_snapshot and persist.snapshot is not None:
             index = persist.snapshot.index
             term = persist.snapshot.term
         if persist.entries:
@@ -125,9 +125,9 @@ def _data_bytes(entries: Sequence[Entry]) -> int:
 def _record_bodies(persist: Persist) -> Iterator[Body]:
     # The hard state comes first, so the log never holds entries from a term higher than the stored term. A crash in
     # between leaves a newer term with an older log, which is safe in Raft.
-    if persist.hard is not None:
-        yield persist.hard
-    if persist.installed and persist.snapshot is not None:
+    if persist.hard_state is not None:
+        yield persist.hard_state
+    if persist.is_leader_snapshot and persist.snapshot is not None:
         yield Reset(persist.snapshot.index, persist.snapshot.term)
     if persist.truncate_from is not None:
         yield Truncation(persist.truncate_from)

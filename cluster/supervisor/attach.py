@@ -41,12 +41,12 @@ from cluster.telemetry.events import (
     DigestReported,
     Event,
     FaultPlanApplied,
-    Heartbeat,
     LabClosed,
     LeaderCommit,
     NodeState,
     OpsCounted,
     ShadowSuspicion,
+    SupervisorTick,
 )
 from cluster.telemetry.traffic_view import without_backlog
 from cluster.telemetry.view import ClusterView
@@ -64,7 +64,15 @@ _BATCH_DELAY_S = 0.005
 # The minimum time if only `_DELAYABLE_EVENTS` are queued: half a dashboard frame. There can be 200 such events per
 # second, and waking the dashboard for each one is expensive.
 _SLOW_BATCH_DELAY_S = 0.04
-_DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCommit, FaultPlanApplied, ShadowSuspicion)
+_DELAYABLE_EVENTS = (
+    NodeState,
+    OpsCounted,
+    SupervisorTick,
+    DigestReported,
+    LeaderCommit,
+    FaultPlanApplied,
+    ShadowSuspicion,
+)
 
 # (client name, request number, command line, whether the client is an observer)
 CommandHandler = Callable[[str, int, str, bool], None]
@@ -117,10 +125,10 @@ class AttachedClient:
             return
         if self._connection.busy:
             # Drop the batch. The next batch that is sent reports its loss, and the losses that it reported.
-            self._trace_batches_missed += 1 + batch.missed
+            self._trace_batches_missed += 1 + batch.dropped_count
             return
         if self._trace_batches_missed:
-            frame = CONTROL.encode(replace(batch, missed=batch.missed + self._trace_batches_missed))
+            frame = CONTROL.encode(replace(batch, dropped_count=batch.dropped_count + self._trace_batches_missed))
             self._trace_batches_missed = 0
         self._trace_frames.append(frame)
         self._schedule_flush(self._flushed_at + _SLOW_BATCH_DELAY_S)
@@ -196,7 +204,7 @@ class AttachedClient:
             elif isinstance(message, PauseEvents):
                 self.pause_events(message.paused, self._server.view)
             else:
-                self._server.handle_goodbye(self, message.end)
+                self._server.handle_goodbye(self, message.stops_lab)
             if loop.time() >= end_s:
                 return
         self._cancel_next_slice()
@@ -278,7 +286,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         # Send the view first and attach before the next event, so that no event falls between the two.
         connection.write(_encode_welcome(name, self.view))
         self.attach(client)
-        self._event_hub.emit(AttachmentChanged(now_us(), name, joined=True, observer=hello.observer))
+        self._event_hub.emit(AttachmentChanged(now_us(), name, is_attached=True, observer=hello.observer))
         return client
 
     def _unique_name(self, requested: str) -> str:
@@ -302,7 +310,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         if client.has_left or client not in self.clients:
             return False
         client.has_left = True
-        self._event_hub.emit(AttachmentChanged(now_us(), client.name, joined=False, observer=client.observer))
+        self._event_hub.emit(AttachmentChanged(now_us(), client.name, is_attached=False, observer=client.observer))
         if client.observer:
             return False
         if ends_lab or all(other.observer or other.has_left for other in self.clients):

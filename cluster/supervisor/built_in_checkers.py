@@ -13,13 +13,13 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.check.invariants import Monitors
-from cluster.check.linearizability import LiveChecker
+from cluster.check.live_checker import LiveChecker
 from cluster.clock.lab_clock import LabClock
 from cluster.core.types import MS, SECOND, Micros
 from cluster.supervisor.checkers import Checkers, Publish
-from cluster.telemetry.control import AckedCountResult, History
-from cluster.telemetry.events import AckedCounted, Event
-from cluster.telemetry.history_line import RESET, SLOT_PREFIX, HistoryLine
+from cluster.telemetry.control import AckedWritesResult, HistoryBatch
+from cluster.telemetry.events import AckedWritesVerified, Event
+from cluster.telemetry.history_line import RESET_OPERATION, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
@@ -47,7 +47,7 @@ class BuiltInCheckers(Checkers):
         If `now` is given, record a reset at that time in the history.
         """
         if now is not None:
-            self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
+            self._record_line(HistoryLine(-1, "info", RESET_OPERATION, "", (), now, ""))
         self._checker = LiveChecker()
         self.stats.restart_gaps()
         self._monitors = Monitors()
@@ -60,7 +60,7 @@ class BuiltInCheckers(Checkers):
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def add_history(self, history: History, now: Micros) -> None:
+    def add_history(self, history: HistoryBatch, now: Micros) -> None:
         """Count, record and queue a batch of a client's history."""
         for line in history.lines:
             self.stats.count(line)
@@ -82,7 +82,7 @@ class BuiltInCheckers(Checkers):
         if self._monitors.feed(event):
             self._emit_invariant_statuses(event.at_us)
 
-    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, incomplete_reason: str = "") -> None:
+    def report_acked_counts(self, counts: list[AckedWritesResult], now: Micros, incomplete_reason: str = "") -> None:
         """Update the `acked` check from the clients' read-back of their acknowledged writes.
 
         `incomplete_reason`, if not empty, explains why `counts` is incomplete.
@@ -108,7 +108,7 @@ class BuiltInCheckers(Checkers):
             return
         elif not self._has_lost_writes:
             self._set_status("acked", "ok", f"all {acked} present", acked, now)
-        self._publish(AckedCounted(now, acked, lost, examples))
+        self._publish(AckedWritesVerified(now, acked, lost, examples))
 
     # ---- output -------------------------------------------------------------------------------------------------
 
@@ -132,7 +132,7 @@ class BuiltInCheckers(Checkers):
     def _check_line(self, line: HistoryLine, now: Micros) -> None:
         lab_us = self._clock.past_lab_time(line.at_us)  # a freeze does not count as unavailability
         self.stats.gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
-        if line.key.startswith(SLOT_PREFIX):
+        if line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return  # each has a single writer, and the `acked` check covers them
         if self._overflowed:
             return  # with gaps in the history, a read of a dropped write would look like a violation
@@ -154,9 +154,9 @@ class BuiltInCheckers(Checkers):
                 return
             del self._key_last_used_us[key]
             if not _is_key_out_of_rotation(key, now):
-                self._checker.retire(key)
+                self._checker.compact_key(key)
             else:
-                self._checker.forget(key)  # adds any violation that it finds to `violations`
+                self._checker.finish_key(key)  # adds any violation that it finds to `violations`
 
     def _explain_linearizability(self) -> str:
         """Explain why the linearizability check is violated or unknown, or return "" if it is neither."""
@@ -173,7 +173,7 @@ class BuiltInCheckers(Checkers):
             self._set_status(check, status.state, status.evidence, status.checked, now, status.detail)
 
 
-def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
+def _lost_writes_detail(counts: list[AckedWritesResult]) -> ViolationDetail:
     lost = sum(count.lost for count in counts)
     first = next((count.first_lost for count in counts if count.first_lost is not None), None)
     if first is None:

@@ -16,7 +16,7 @@ from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import Micros
 from cluster.supervisor.operation_stats import OperationStats
-from cluster.telemetry.control import History
+from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import CheckStatusChanged, Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
@@ -43,7 +43,7 @@ class Checkers(ABC):
         self.stats = OperationStats()
 
     @abstractmethod
-    def add_history(self, history: History, now: Micros) -> None:
+    def add_history(self, history: HistoryBatch, now: Micros) -> None:
         """Record a batch of history lines, and feed it to the checks and to `stats`."""
 
     @abstractmethod

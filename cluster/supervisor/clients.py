@@ -11,14 +11,14 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import SECOND
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
-    AckedCountResult,
+    AckedWritesResult,
     ControlMessage,
-    CountAcked,
-    History,
+    HistoryBatch,
     MembersChanged,
-    RunOnce,
-    RunOnceResult,
+    OperationResult,
+    RunOperation,
     SetRate,
+    VerifyAckedWrites,
 )
 
 _RESPONSE_MARGIN_S = 1.0
@@ -31,31 +31,33 @@ class ClientConnection:
         self._clients = clients
         self._connection = connection
         self.name = name
-        self._pending: dict[int, asyncio.Future[AckedCountResult | RunOnceResult]] = {}
+        self._pending: dict[int, asyncio.Future[AckedWritesResult | OperationResult]] = {}
         self._last_request = 0
 
     def send(self, message: ControlMessage) -> None:
         self._connection.send_message(message)
 
-    async def read_back_acked_writes(self, timeout_s: float) -> AckedCountResult | None:
+    async def read_back_acked_writes(self, timeout_s: float) -> AckedWritesResult | None:
         """Make the client read back its acknowledged writes. Return None on timeout."""
-        response = await self._request(lambda number: CountAcked(number), timeout_s)
-        return response if isinstance(response, AckedCountResult) else None
+        response = await self._request(lambda number: VerifyAckedWrites(number), timeout_s)
+        return response if isinstance(response, AckedWritesResult) else None
 
-    async def run_operation(self, verb: str, key: str, value: str, mode: str, timeout_s: float) -> RunOnceResult | None:
+    async def run_operation(
+        self, verb: str, key: str, value: str, mode: str, timeout_s: float
+    ) -> OperationResult | None:
         """Make the client run one operation with a timeout of `timeout_s`. Return None if the client does not reply."""
         within_us = round(timeout_s * 1e6)
         response = await self._request(
-            lambda number: RunOnce(number, verb, key, value, mode, within_us), timeout_s + _RESPONSE_MARGIN_S
+            lambda number: RunOperation(number, verb, key, value, mode, within_us), timeout_s + _RESPONSE_MARGIN_S
         )
-        return response if isinstance(response, RunOnceResult) else None
+        return response if isinstance(response, OperationResult) else None
 
     async def _request(
         self, build_request: Callable[[int], ControlMessage], timeout_s: float
-    ) -> AckedCountResult | RunOnceResult | None:
+    ) -> AckedWritesResult | OperationResult | None:
         self._last_request += 1
         number = self._last_request
-        future: asyncio.Future[AckedCountResult | RunOnceResult] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[AckedWritesResult | OperationResult] = asyncio.get_running_loop().create_future()
         self._pending[number] = future
         self.send(build_request(number))
         try:
@@ -67,9 +69,9 @@ class ClientConnection:
 
     def received(self, message: ControlMessage) -> None:
         match message:
-            case History():
+            case HistoryBatch():
                 self._clients.on_history(message)
-            case AckedCountResult(request=number) | RunOnceResult(request=number):
+            case AckedWritesResult(request=number) | OperationResult(request=number):
                 future = self._pending.get(number)
                 if future is not None and not future.done():
                     future.set_result(message)
@@ -89,7 +91,7 @@ class ClientConnection:
 class WorkloadClients:
     """The connected workload clients by name. The rate and the membership also apply to clients that connect later."""
 
-    def __init__(self, clock: LabClock, on_history: Callable[[History], None]) -> None:
+    def __init__(self, clock: LabClock, on_history: Callable[[HistoryBatch], None]) -> None:
         self.clock = clock
         self.on_history = on_history
         self.connected: dict[str, ClientConnection] = {}

@@ -22,7 +22,7 @@ from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes, NodeConnection
-from cluster.telemetry.control import Batch, BreakpointReached, Hello, TraceBatch
+from cluster.telemetry.control import BreakpointReached, Hello, NodeEventBatch, TraceBatch
 from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, validate_batch
 from cluster.telemetry.events import NodeReady, NodeWarning
 
@@ -40,7 +40,7 @@ class ProcessRegistry(Protocol):
 
     def epoch(self, name: str) -> int: ...
 
-    def ready(self, event: NodeReady) -> None:
+    def mark_ready(self, event: NodeReady) -> None:
         """Record that a node has started to serve requests."""
         ...
 
@@ -128,7 +128,7 @@ class Collector:
 
     # ---- NodeListener -------------------------------------------------------------------------------------------
 
-    def handle_batch(self, node: NodeConnection, batch: Batch) -> None:
+    def handle_batch(self, node: NodeConnection, batch: NodeEventBatch) -> None:
         """Validate a node's events and emit them."""
         if node.epoch != self._registry.epoch(node.node):
             return  # late events from a process that has been replaced
@@ -141,7 +141,7 @@ class Collector:
                 continue
             self._event_hub.emit(event)
             if isinstance(event, NodeReady):
-                self._registry.ready(event)
+                self._registry.mark_ready(event)
 
     def handle_trace_batch(self, batch: TraceBatch) -> None:
         """Forward a batch of the debugger's trace."""

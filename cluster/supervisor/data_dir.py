@@ -71,7 +71,7 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
         spec,
         nodes=count,
         voters=initial_voters or spec.voters,
-        members=membership.nodes,
+        node_names=membership.nodes,
         initial_voters=membership.initial_voters,
     )
 

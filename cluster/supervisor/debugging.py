@@ -20,7 +20,7 @@ def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: SetB
     if isinstance(request, SetBreakpoints):
         nodes.set_breakpoints(request.patterns)
     else:
-        time.resume_from_breakpoints(request.drop_at)
+        time.resume_from_breakpoints(request.nodes_dropping_message)
 
 
 class DebugRelay:

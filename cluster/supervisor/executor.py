@@ -24,13 +24,20 @@ from cluster.commands.verbs import display_command
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, NodeId
-from cluster.faults.leases import Lease, describe_ended
+from cluster.faults.fault_table import ActiveFault, describe_ended
 from cluster.supervisor.expectations import Expectations
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.leader_requests import LeaderRequests
 from cluster.supervisor.repetition import repeat
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
-from cluster.telemetry.events import ENDED_BY_CRASH, CommandDone, FaultBegan, FaultEnded, FreezeChanged, LabKept
+from cluster.telemetry.events import (
+    ENDED_BY_CRASH,
+    CommandDone,
+    FaultBegan,
+    FaultEnded,
+    FreezeChanged,
+    KeepRunningEnabled,
+)
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
@@ -61,7 +68,7 @@ class CommandExecutor:
         `request` is the issuer's request number. If the issuer `is_read_only`, the command is rejected.
         """
         try:
-            if self._lab.ending:
+            if self._lab.is_shutting_down:
                 raise UsageError("the lab is shutting down")
             if is_read_only:
                 raise UsageError("observers cannot run commands")
@@ -108,31 +115,31 @@ class CommandExecutor:
             return self._pause_or_crash(resolved, roster, issuer, text)
         if isinstance(resolved, model.Fault):
             return self._inject_fault(resolved, roster, issuer, text)
-        if isinstance(resolved, model.Every):
+        if isinstance(resolved, model.Repeat):
             return self._start_repetition(resolved, roster, issuer, text)
         return _HANDLERS[type(resolved)](self, resolved, issuer)
 
     def _down_nodes(self) -> list[NodeId]:
         """Return the nodes that have no process or whose process is being killed."""
         fleet = self._lab.fleet
-        return [node for node in self._lab.members.nodes if not (fleet.has_process(node) and fleet.should_run(node))]
+        return [node for node in self._lab.launcher.nodes if not (fleet.has_process(node) and fleet.should_run(node))]
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
-        active_fault = self._lab.leases.grant(fault, roster, text, issuer, now_us())
-        self._lab.faults.begin(active_fault)
+        active_fault = self._lab.fault_table.add(fault, roster, text, issuer, now_us())
+        self._lab.injector.begin(active_fault)
         return _describe_new_fault(active_fault)
 
-    def _start_repetition(self, every: model.Every, roster: Roster, issuer: str, text: str) -> CommandResult:
-        active_fault = self._lab.leases.grant(every, roster, text, issuer, now_us())
-        self._lab.faults.begin(active_fault)
-        self._lab.tasks.create_task(repeat(active_fault, self._lab.leases, self._lab.clock, self.execute))
+    def _start_repetition(self, every: model.Repeat, roster: Roster, issuer: str, text: str) -> CommandResult:
+        active_fault = self._lab.fault_table.add(every, roster, text, issuer, now_us())
+        self._lab.injector.begin(active_fault)
+        self._lab.tasks.create_task(repeat(active_fault, self._lab.fault_table, self._lab.clock, self.execute))
         return _describe_new_fault(active_fault)
 
     def _start_expectation(self, expect: model.Expect, roster: Roster, issuer: str) -> ResponseOrPending:
         is_repeated = any(
-            repetition_client_name(active_fault.id) == issuer for active_fault in self._lab.leases.active()
+            repetition_client_name(active_fault.id) == issuer for active_fault in self._lab.fault_table.active()
         )
         return self._expectations.start(expect, roster, issuer if is_repeated else "")
 
@@ -150,39 +157,39 @@ class CommandExecutor:
         targets = preconditions.select_stop_targets(fault, down)
         kind: type[model.Pause] | type[model.Crash] = type(fault)
         # Add the fault before ending any other, so that a rejected command changes nothing.
-        active_fault = self._lab.leases.grant(
+        active_fault = self._lab.fault_table.add(
             kind(targets=targets, for_us=fault.for_us), roster, text, issuer, now_us()
         )
         if isinstance(fault, model.Crash):
-            self._lab.faults.release(model.Pause, targets, ENDED_BY_CRASH)
+            self._lab.injector.release(model.Pause, targets, ENDED_BY_CRASH)
         for node in unstarted:
-            self._lab.members.start_node(node, "started")
-        self._lab.faults.begin(active_fault)
+            self._lab.launcher.start_node(node, "started")
+        self._lab.injector.begin(active_fault)
         return _describe_new_fault(active_fault)
 
     def _heal(self, unresolved: model.Heal, heal: model.Heal) -> str:
-        active_faults = self._lab.leases.matching(heal)
+        active_faults = self._lab.fault_table.matching(heal)
         if heal == model.Heal():
             self._expectations.cancel_all_repeated()
         else:
             self._expectations.cancel_repeated_by(active_faults)
-        if not heal.targets and not len(self._lab.leases):
+        if not heal.targets and not len(self._lab.fault_table):
             # Verify even if there is nothing to heal: the operator wants the result.
             self._lab.workload.verify_acked_writes()
         preconditions.check_heal(unresolved, heal, active_faults)
-        self._lab.faults.end_and_reconcile(active_faults, "healed")
+        self._lab.injector.end_and_reconcile(active_faults, "healed")
         return describe_ended(active_faults)
 
     def _undo(self, _undo: model.Undo, issuer: str) -> str:
         """Revert the issuer's newest active fault or newest `tune` command, whichever came later."""
-        active_fault = self._lab.leases.newest_of(issuer)
+        active_fault = self._lab.fault_table.newest_of(issuer)
         tuned_us = self._lab.tuner.last_tuned_us(issuer)
         if tuned_us is not None and (active_fault is None or active_fault.began_us <= tuned_us):
             return self._lab.tuner.undo(issuer)
         if active_fault is None:
             raise UsageError("nothing to undo: you have no active faults or tuning changes")
         self._expectations.cancel_repeated_by((active_fault,))
-        self._lab.faults.end_and_reconcile((active_fault,), "undone")
+        self._lab.injector.end_and_reconcile((active_fault,), "undone")
         return describe_ended((active_fault,))
 
     # ---- processes and disks ------------------------------------------------------------------------------------
@@ -190,27 +197,27 @@ class CommandExecutor:
     def _restart(self, unresolved: model.Restart, restart: model.Restart) -> str:
         fleet = self._lab.fleet
         down = preconditions.select_restart_targets(unresolved, restart, self._down_nodes())
-        self._lab.faults.release(model.Crash, down, "undone")
-        self._lab.faults.reconcile(reason="requested by the operator")
+        self._lab.injector.release(model.Crash, down, "undone")
+        self._lab.injector.reconcile(reason="requested by the operator")
         for node in down:
             if not fleet.should_run(node):  # it exited by itself, so no crash fault restarts it
-                self._lab.members.start_node(node, "restarted by the operator")
+                self._lab.launcher.start_node(node, "restarted by the operator")
         return f"restarting {', '.join(down)} from disk"
 
     def _resume(self, unresolved: model.Resume, resume: model.Resume) -> str:
-        paused = [node for node in resume.targets if self._lab.leases.is_paused(node)]
+        paused = [node for node in resume.targets if self._lab.fault_table.is_paused(node)]
         if not paused:
             self._check_not_frozen()
         nodes = preconditions.select_resume_targets(unresolved, resume, paused)
-        self._lab.faults.release(model.Pause, nodes, "healed")
-        self._lab.faults.reconcile(reason="resume command")
-        if not len(self._lab.leases):
+        self._lab.injector.release(model.Pause, nodes, "healed")
+        self._lab.injector.reconcile(reason="resume command")
+        if not len(self._lab.fault_table):
             self._lab.workload.verify_acked_writes()
         return f"resumed {', '.join(nodes)}"
 
     def _wipe(self, wipe: model.Wipe, issuer: str) -> str:
         preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.has_process(node)])
-        fault_id = self._lab.leases.next_id()
+        fault_id = self._lab.fault_table.allocate_id()
         text = wipe.canonical()
         now = now_us()
         for node in wipe.targets:
@@ -224,13 +231,13 @@ class CommandExecutor:
     # ---- the whole lab ------------------------------------------------------------------------------------------
 
     def _freeze(self, _freeze: model.Freeze, issuer: str) -> str:
-        if self._lab.leases.frozen:
+        if self._lab.fault_table.frozen:
             raise UsageError("the lab is already frozen: use 'resume' to continue")
         self._lab.time.freeze()
         return "lab frozen; use 'resume' to continue"
 
     def _thaw(self, _thaw: model.Thaw, issuer: str) -> str:
-        if not (self._lab.leases.frozen or self._lab.time.freezes_on_new_leader):
+        if not (self._lab.fault_table.frozen or self._lab.time.freezes_on_new_leader):
             raise UsageError("the lab is not frozen; to resume a paused node, name it, as in 'resume n2'")
         self._lab.time.resume()
         return "lab resumed"
@@ -240,23 +247,23 @@ class CommandExecutor:
         return "the lab will freeze when the next leader is elected"
 
     def _keep_lab_running(self, _keep: model.Keep, issuer: str) -> str:
-        self._lab.kept = True
-        self._lab.event_hub.emit(LabKept(now_us()))
+        self._lab.keeps_running = True
+        self._lab.event_hub.emit(KeepRunningEnabled(now_us()))
         return "the lab will keep running: reattach with `faultline attach`, or stop it with `faultline attach --stop`"
 
     def _set_tracing(self, command: model.Messages, issuer: str) -> str:
-        self._lab.nodes.set_recording(on=command.on)
+        self._lab.nodes.set_tracing(on=command.on)
         return "message recording on" if command.on else "message recording off"
 
-    def _set_pace(self, command: model.Pace | model.PaceStep, issuer: str) -> str:
-        pace = command.pace if isinstance(command, model.Pace) else command.apply_to(self._lab.leases.pace)
+    def _set_pace(self, command: model.SetPace | model.StepPace, issuer: str) -> str:
+        pace = command.pace if isinstance(command, model.SetPace) else command.apply_to(self._lab.fault_table.pace)
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 
     async def _await_reset(self, issuer: str) -> str:
         began_us = now_us()
         try:
-            if self._lab.leases.frozen or self._lab.time.freezes_on_new_leader:
+            if self._lab.fault_table.frozen or self._lab.time.freezes_on_new_leader:
                 self._lab.time.freezes_on_new_leader = False
                 self._lab.event_hub.emit(FreezeChanged(began_us, False))
             has_leader = await self._lab.reset(issuer)
@@ -300,13 +307,13 @@ class CommandExecutor:
             raise UsageError(f"too many pending commands (maximum {_PENDING_COMMANDS_MAX}): wait for one to finish")
 
     def _check_not_frozen(self) -> None:
-        if self._lab.leases.frozen:
+        if self._lab.fault_table.frozen:
             raise UsageError("the lab is frozen: run 'resume' first")
 
     def _add_missing_nodes(self, nodes: tuple[NodeId, ...]) -> None:
         """Start the nodes that the lab does not have yet."""
-        new = [node for node in nodes if node not in self._lab.members.nodes]
-        if len(self._lab.members.nodes) + len(new) > NODES_MAX:
+        new = [node for node in nodes if node not in self._lab.launcher.nodes]
+        if len(self._lab.launcher.nodes) + len(new) > NODES_MAX:
             raise UsageError(f"a lab can have at most {NODES_MAX} nodes")
         for node in new:
             try:
@@ -366,7 +373,7 @@ class CommandExecutor:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
 
 
-def _describe_new_fault(active_fault: Lease) -> CommandResult:
+def _describe_new_fault(active_fault: ActiveFault) -> CommandResult:
     return CommandResult(
         CommandOutcome.DONE, f"#{active_fault.id} {display_command(active_fault.text)}", fault=active_fault.id
     )
@@ -378,8 +385,8 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] 
     model.Freeze: CommandExecutor._freeze,
     model.Thaw: CommandExecutor._thaw,
     model.RunTo: CommandExecutor._run_until_next_leader,
-    model.Pace: CommandExecutor._set_pace,
-    model.PaceStep: CommandExecutor._set_pace,
+    model.SetPace: CommandExecutor._set_pace,
+    model.StepPace: CommandExecutor._set_pace,
     model.Keep: CommandExecutor._keep_lab_running,
     model.Messages: CommandExecutor._set_tracing,
     model.Reset: CommandExecutor._begin_reset,

@@ -15,7 +15,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.model import Expect
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND, Micros
-from cluster.faults.leases import Lease
+from cluster.faults.fault_table import ActiveFault
 from cluster.supervisor.checkers import Checkers, drain_sockets
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
@@ -52,7 +52,7 @@ class Expectations:
         for expectation in self._open:
             expectation.conclude_if_expired()
 
-    def cancel_repeated_by(self, ended: tuple[Lease, ...]) -> None:
+    def cancel_repeated_by(self, ended: tuple[ActiveFault, ...]) -> None:
         """Cancel the open expectations of the `every` commands in `ended`, so that they cannot fail afterwards."""
         names = {repetition_client_name(fault.id) for fault in ended}
         for expectation in self._open:

@@ -14,13 +14,13 @@ from collections.abc import Callable
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.faults.leases import Lease, LeaseTable
+from cluster.faults.fault_table import ActiveFault, FaultTable
 from cluster.faults.plan import partition_sides
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.members import Members
+from cluster.supervisor.launcher import ProcessLauncher
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.telemetry.events import FaultBegan, FaultEnded, PlanChanged
+from cluster.telemetry.events import FaultBegan, FaultEnded, FaultPlanChanged
 
 
 class FaultInjector:
@@ -28,10 +28,10 @@ class FaultInjector:
 
     def __init__(
         self,
-        fault_table: LeaseTable,
+        fault_table: FaultTable,
         event_hub: EventHub,
         fleet: Fleet,
-        members: Members,
+        members: ProcessLauncher,
         nodes: ConnectedNodes,
         on_healed: Callable[[], None],
     ) -> None:
@@ -45,12 +45,12 @@ class FaultInjector:
         self._plan_version = 0
         self._crashed: set[NodeId] = set()  # restarted once no crash fault covers them
 
-    def begin(self, fault: Lease) -> None:
+    def begin(self, fault: ActiveFault) -> None:
         """Report and apply a fault that was just added."""
         self.announce(fault)
         self.reconcile()
 
-    def announce(self, fault: Lease, changed_us: Micros = 0) -> None:
+    def announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:
         """Emit `FaultBegan` for a new fault, or again for one whose deadline or targets have changed."""
         self._event_hub.emit(
             FaultBegan(
@@ -66,13 +66,13 @@ class FaultInjector:
             )
         )
 
-    def end(self, fault: Lease, reason: str) -> None:
+    def end(self, fault: ActiveFault, reason: str) -> None:
         """Remove a fault if it is still active, and report its end. The caller reconciles."""
         if fault in self._fault_table.active():
             self._fault_table.end(fault.id)
-        self._event_hub.emit(FaultEnded(now_us(), fault.id, reason, fault.residue))
+        self._event_hub.emit(FaultEnded(now_us(), fault.id, reason, fault.lasting_damage))
 
-    def end_and_reconcile(self, faults: tuple[Lease, ...], reason: str) -> None:
+    def end_and_reconcile(self, faults: tuple[ActiveFault, ...], reason: str) -> None:
         """End the faults and apply the result. If no fault remains, call `on_healed`."""
         for fault in faults:
             self.end(fault, reason)
@@ -85,7 +85,7 @@ class FaultInjector:
 
         The caller must then call `reconcile`.
         """
-        ended, narrowed = self._fault_table.release(kind, nodes)
+        ended, narrowed = self._fault_table.remove_targets(kind, nodes)
         for fault in ended:
             self.end(fault, reason)
         for fault in narrowed:
@@ -138,11 +138,11 @@ class FaultInjector:
         return "freeze" if self._fault_table.frozen else "SIGCONT"
 
     def publish_plan(self) -> None:
-        """Send the current fault plan to the nodes and emit `PlanChanged`."""
+        """Send the current fault plan to the nodes and emit `FaultPlanChanged`."""
         plan = self._fault_table.plan()
         self._plan_version = plan.version
         self._nodes.set_plan(plan)
-        self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members.ports)))
+        self._event_hub.emit(FaultPlanChanged(now_us(), plan, partition_sides(plan, self._members.ports)))
 
     def schedule_expiry(self) -> None:
         """Set the timer for the earliest fault deadline."""

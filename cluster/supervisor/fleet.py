@@ -233,7 +233,7 @@ class Fleet:
             member.reason = ZYGOTE_GONE
             self._handle_exit(member, Exit(member.reason, "", None, (), crashed=False))
 
-    def ready(self, event: NodeReady) -> None:
+    def mark_ready(self, event: NodeReady) -> None:
         """Mark a node as up. A node counts as up only after it has reported that it is serving."""
         member = self._members.get(event.node)
         if member is not None and event.epoch == member.epoch and member.process_name and not member.is_ready:

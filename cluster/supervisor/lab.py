@@ -15,7 +15,7 @@ from typing import ClassVar
 from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, NodeId
-from cluster.faults.leases import LeaseTable
+from cluster.faults.fault_table import FaultTable
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Report
 from cluster.supervisor.built_in_checkers import BuiltInCheckers
@@ -25,13 +25,13 @@ from cluster.supervisor.committed import CommittedProgress
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.members import LabLocation, Members
+from cluster.supervisor.launcher import LabResources, ProcessLauncher
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.opened_event import build_lab_opened
+from cluster.supervisor.opened_event import build_opened_event
 from cluster.supervisor.time_control import TimeControl
 from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
-from cluster.telemetry.events import Event, LabKept, LabOpened, MembershipReported
+from cluster.telemetry.events import Event, KeepRunningEnabled, LabOpened, MembershipReported
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
@@ -49,13 +49,13 @@ class Lab:
         keeps_running: Whether the lab outlives the last attached client that may send commands.
     """
 
-    members_type: ClassVar[type[Members]] = Members
+    launcher_type: ClassVar[type[ProcessLauncher]] = ProcessLauncher
     workload_type: ClassVar[type[Workload]] = Workload
 
     def __init__(
         self,
         spec: LabSpec,
-        resources: LabLocation,
+        resources: LabResources,
         event_hub: EventHub,
         children: ProcessOwner,
         tasks: asyncio.TaskGroup,
@@ -65,54 +65,56 @@ class Lab:
         self._resources = resources
         self.event_hub = event_hub
         self.tasks = tasks
-        self.kept = spec.keep
-        self.ending = False
+        self.keeps_running = spec.keep
+        self.is_shutting_down = False
         self.rng = random.Random(spec.seed)
         self.clock = LabClockWriter(resources.clock_path)
-        self.leases = LeaseTable()
+        self.fault_table = FaultTable()
         self._committed = CommittedProgress(Path(resources.nodes_dir))
         self.fleet = Fleet(children, event_hub, resources.first_epoch)
         self.checkers = checkers = self._create_checkers(record_history)
-        self.nodes = ConnectedNodes(self.clock, tracing=spec.turns)
+        self.nodes = ConnectedNodes(self.clock, tracing=spec.tracing)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
-        self.members = self.members_type(spec, resources, event_hub, self.fleet, self.leases, self.nodes, self.clients)
-        self.tuner = Tuner(self.members, self.nodes, event_hub)
-        self.workload = self.workload_type(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
-        self.faults = FaultInjector(
-            self.leases, event_hub, self.fleet, self.members, self.nodes, self.workload.verify_acked_writes
+        self.launcher = self.launcher_type(
+            spec, resources, event_hub, self.fleet, self.fault_table, self.nodes, self.clients
         )
-        self.time = TimeControl(self.clock, self.leases, event_hub, self.faults, self.nodes, self.clients)
+        self.tuner = Tuner(self.launcher, self.nodes, event_hub)
+        self.workload = self.workload_type(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
+        self.injector = FaultInjector(
+            self.fault_table, event_hub, self.fleet, self.launcher, self.nodes, self.workload.verify_acked_writes
+        )
+        self.time = TimeControl(self.clock, self.fault_table, event_hub, self.injector, self.nodes, self.clients)
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> Checkers:
         return BuiltInCheckers(self.event_hub.emit, record_history, self.clock)
 
     def _build_opened_event(self) -> LabOpened:
-        return build_lab_opened(
+        return build_opened_event(
             run=self._resources.run,
-            seed=self.members.seed,
-            nodes=self.members.nodes,
-            voters=self.members.voters,
-            policy=self.members.policy,
+            seed=self.launcher.seed,
+            nodes=self.launcher.nodes,
+            voters=self.launcher.voters,
+            policy=self.launcher.policy,
             profile=self._spec.profile,
             previous_commit_index=self._committed.previous.index,
             previous_commit_term=self._committed.previous.term,
         )
 
-    def announce(self) -> None:
+    def emit_initial_state(self) -> None:
         """Emit `LabOpened` and the initial state, without starting any process."""
         self.event_hub.emit(self._build_opened_event())
-        if self.kept:
-            self.event_hub.emit(LabKept(now_us()))
-        self.faults.publish_plan()
+        if self.keeps_running:
+            self.event_hub.emit(KeepRunningEnabled(now_us()))
+        self.injector.publish_plan()
 
-    def open(self) -> None:
+    def start_voters(self) -> None:
         """Emit the initial state and start the Raft voters.
 
         `cluster.supervisor.startup.complete` then starts the other nodes and the workload.
         """
-        self.announce()
-        for node in self.members.voters:
-            self.members.start_node(node, "started")
+        self.emit_initial_state()
+        for node in self.launcher.voters:
+            self.launcher.start_node(node, "started")
 
     def handle_process_report(self, report: Report) -> None:
         """Handle the report that a process has started, stopped, continued or exited."""
@@ -122,7 +124,7 @@ class Lab:
         """Pass an event from the hub to the components that react to events."""
         self._committed.handle_event(event)
         if isinstance(event, MembershipReported):
-            self.members.announce()  # workload clients follow the current voters
+            self.launcher.broadcast_addresses()  # workload clients follow the current voters
         self.time.handle_event(event)
 
     def add_node(self, node: NodeId) -> None:
@@ -130,13 +132,13 @@ class Lab:
 
         Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
         """
-        self.members.add_node(node)
-        self.faults.reconcile()
+        self.launcher.add_node(node)
+        self.injector.reconcile()
 
     def wipe(self, node: NodeId) -> None:
         """Delete the data of a node that is down."""
         self._committed.forget()
-        self.members.erase_data(node)
+        self.launcher.erase_data(node)
 
     async def reset(self, issuer: str) -> bool:
         """End all faults, revert all `tune` commands, wipe all nodes and restart every process.
@@ -145,21 +147,21 @@ class Lab:
         """
         assert isinstance(self.checkers, BuiltInCheckers), "other labs reject the `reset` command"
         self.time.resume_clock()
-        self.faults.clear("healed")
+        self.injector.clear("healed")
         processes = (*self.fleet.nodes, *self.fleet.clients)
         for name in processes:
             self.fleet.set_paused(name, False, "reset")
             self.fleet.set_running(name, False, "reset")
         await self.fleet.wait_for_exit(processes)
-        for node in self.members.nodes:
+        for node in self.launcher.nodes:
             self.wipe(node)
         self.tuner.reset(issuer)
         self.checkers.reset(now_us())
-        self.faults.publish_plan()
-        for node in self.members.nodes:
-            self.members.start_node(node, "reset")
-        self.members.start_clients("reset")
-        self.faults.schedule_expiry()
+        self.injector.publish_plan()
+        for node in self.launcher.nodes:
+            self.launcher.start_node(node, "reset")
+        self.launcher.start_clients("reset")
+        self.injector.schedule_expiry()
         has_leader = await self.event_hub.wait_until(lambda view: find_running_leader(view) is not None, 10 * SECOND)
         self._committed.forget()  # again, because the old cluster's last events may have arrived late
         if self.workload.enabled:
@@ -168,10 +170,10 @@ class Lab:
 
     def begin_shutdown(self) -> None:
         """Reject further commands and stop expiring faults."""
-        self.ending = True
-        self.faults.cancel_expiry()
+        self.is_shutting_down = True
+        self.injector.cancel_expiry()
 
-    def save_committed(self) -> None:
+    def save_commit_index(self) -> None:
         """Save the commit index in a persistent data directory, so that the next lab there can detect lost entries."""
         if self._spec.data_dir:
             self._committed.save()

@@ -44,20 +44,20 @@ class LeaderRequests:
         hub = self._event_hub
 
         def can_proceed(view: ClusterView) -> bool:
-            return request.evaluate(view) is not None or request.recipient(view) is not None
+            return request.poll_result(view) is not None or request.recipient(view) is not None
 
         while (left_us := deadline_us - self._lab_now_us()) > 0:
             await hub.wait_until(can_proceed, left_us)
-            if result := request.evaluate(hub.view):
+            if result := request.poll_result(hub.view):
                 return result
             if leader := request.recipient(hub.view):
                 await self._send(request, leader)
-                await hub.wait_until(lambda view: request.evaluate(view) is not None, RETRY_INTERVAL_US)
-        return request.conclude(hub.view)
+                await hub.wait_until(lambda view: request.poll_result(view) is not None, RETRY_INTERVAL_US)
+        return request.result_on_timeout(hub.view)
 
     async def _send(self, request: LeaderRequest, leader: NodeId) -> None:
         request.record_sent(leader)
-        response = await self._nodes.request(leader, *request.order, _RESPONSE_TIMEOUT_US / SECOND)
+        response = await self._nodes.request(leader, *request.encoded_command, _RESPONSE_TIMEOUT_US / SECOND)
         if response is None:
             return
         if response.rejection:

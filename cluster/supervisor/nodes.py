@@ -22,16 +22,16 @@ from cluster.core.types import SECOND, NodeId
 from cluster.faults.plan import FaultPlan, plan_for_node
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
-    Batch,
     BreakpointReached,
     ControlMessage,
     MembersChanged,
-    NodeOrder,
-    OrderResult,
+    NodeEventBatch,
+    NodeRequest,
+    NodeResponse,
     ResumeNodes,
     SetBreakpoints,
-    SetPlan,
-    SetPolicy,
+    SetFaultPlan,
+    SetRaftPolicy,
     SetTracing,
     SetTuning,
     TraceBatch,
@@ -41,7 +41,7 @@ from cluster.telemetry.control import (
 class NodeListener(Protocol):
     """Receives everything from a node's connection except the responses to requests."""
 
-    def handle_batch(self, node: NodeConnection, batch: Batch) -> None: ...
+    def handle_batch(self, node: NodeConnection, batch: NodeEventBatch) -> None: ...
 
     def handle_trace_batch(self, batch: TraceBatch) -> None: ...
 
@@ -59,7 +59,7 @@ class NodeConnection:
         self.epoch = epoch
         self._listener = listener
         self._unsent_plan: FaultPlan | None = None
-        self._pending: dict[int, asyncio.Future[OrderResult]] = {}
+        self._pending: dict[int, asyncio.Future[NodeResponse]] = {}
         self._last_request = 0
 
     def send(self, message: ControlMessage) -> None:
@@ -69,12 +69,12 @@ class NodeConnection:
         self._unsent_plan = plan
         self.writable()
 
-    async def request(self, verb: str, argument: str, clock: LabClock, timeout_s: float) -> OrderResult | None:
+    async def request(self, verb: str, argument: str, clock: LabClock, timeout_s: float) -> NodeResponse | None:
         """Send a command and return the response, or None after `timeout_s` on `clock`."""
         self._last_request += 1
         number = self._last_request
         response = self._pending[number] = asyncio.get_running_loop().create_future()
-        self.send(NodeOrder(verb, argument, number))
+        self.send(NodeRequest(verb, argument, number))
         try:
             return await clock.wait_for(response, round(timeout_s * SECOND))
         except TimeoutError:
@@ -91,11 +91,11 @@ class NodeConnection:
         match message:
             case BreakpointReached(node=self.node):
                 self._listener.handle_breakpoint_hit(self, message)
-            case Batch():
+            case NodeEventBatch():
                 self._listener.handle_batch(self, message)
             case TraceBatch(node=self.node):
                 self._listener.handle_trace_batch(message)
-            case OrderResult(request=number):
+            case NodeResponse(request=number):
                 response = self._pending.get(number)
                 if response is not None and not response.done():
                     response.set_result(message)
@@ -106,7 +106,7 @@ class NodeConnection:
         if self._unsent_plan is not None and not self._connection.busy:
             plan = self._unsent_plan
             self._unsent_plan = None
-            self.send(SetPlan(plan_for_node(plan, self.node)))
+            self.send(SetFaultPlan(plan_for_node(plan, self.node)))
 
     def ended(self) -> None:
         self._listener.handle_disconnect(self)
@@ -135,7 +135,7 @@ class ConnectedNodes:
         # The node's spec lacks whatever has changed since its process was started.
         node.set_plan(self._plan)
         if self._raft_policy is not None:
-            node.send(SetPolicy(self._raft_policy))
+            node.send(SetRaftPolicy(self._raft_policy))
         if (policy := self._tuning_on_connect) is not None:
             node.send(SetTuning(policy.gossip, policy.detect, TUNABLE_ATTRIBUTES))
         node.send(SetTracing(self.tracing))
@@ -162,15 +162,15 @@ class ConnectedNodes:
         for node in self._connections.values():
             node.set_plan(plan)
 
-    def set_policy(self, raft: RaftPolicy) -> None:
+    def set_raft_policy(self, raft: RaftPolicy) -> None:
         self._raft_policy = raft
-        self._broadcast(SetPolicy(raft))
+        self._broadcast(SetRaftPolicy(raft))
 
-    def tune(self, policy: Policy, attributes: tuple[str, ...]) -> None:
+    def tune_connected(self, policy: Policy, attributes: tuple[str, ...]) -> None:
         """Change the named gossip and detector `attributes` of the connected nodes to their values in `policy`."""
         self._broadcast(SetTuning(policy.gossip, policy.detect, attributes))
 
-    def set_start_policy(self, policy: Policy) -> None:
+    def set_tuning_on_connect(self, policy: Policy) -> None:
         """Set the gossip and failure detector settings that each node receives when it connects."""
         # A node that was launched before a `tune` command and connects after it would otherwise miss the change.
         self._tuning_on_connect = policy
@@ -179,10 +179,10 @@ class ConnectedNodes:
         """Store the members' addresses and the voters. Send them to connected nodes only if the addresses changed."""
         previous = self._members
         self._members = members
-        if previous is None or previous.members != members.members:
+        if previous is None or previous.ports != members.ports:
             self._broadcast(members)
 
-    def set_recording(self, *, on: bool) -> None:
+    def set_tracing(self, *, on: bool) -> None:
         self.tracing = on
         self._broadcast(SetTracing(on))
 
@@ -192,7 +192,7 @@ class ConnectedNodes:
         """Replace the breakpoints, and turn tracing on if there are any."""
         self._breakpoints = SetBreakpoints(patterns, self._breakpoints.version + 1)
         if patterns and not self.tracing:
-            self.set_recording(on=True)
+            self.set_tracing(on=True)
         self._broadcast(self._breakpoints)
 
     def hold_at_breakpoint(self, node: NodeConnection, hit: BreakpointReached) -> bool:
@@ -224,10 +224,10 @@ class ConnectedNodes:
         """Send a command without waiting for a response. Return False if the node is not connected."""
         connection = self._connections.get(node)
         if connection is not None:
-            connection.send(NodeOrder(verb, argument))
+            connection.send(NodeRequest(verb, argument))
         return connection is not None
 
-    async def request(self, node: NodeId, verb: str, argument: str, timeout_s: float) -> OrderResult | None:
+    async def request(self, node: NodeId, verb: str, argument: str, timeout_s: float) -> NodeResponse | None:
         """Send a command and return the response, or None if the node is not connected or times out in lab time."""
         connection = self._connections.get(node)
         return None if connection is None else await connection.request(verb, argument, self._clock, timeout_s)

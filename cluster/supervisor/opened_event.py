@@ -13,7 +13,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import LabOpened
 
 
-def build_lab_opened(
+def build_opened_event(
     *,
     run: str,
     seed: int,
@@ -42,7 +42,7 @@ def build_lab_opened(
         started_wall_s=time.time(),
         version=__version__,
         injected_bugs=bugs_in(policy),
-        committed=previous_commit_index,
-        committed_term=previous_commit_term,
+        previous_commit_index=previous_commit_index,
+        previous_commit_term=previous_commit_term,
         tuning=Tuning.from_policy(policy),
     )

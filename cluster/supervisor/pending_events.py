@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from cluster.telemetry.events import (
     Event,
-    Heartbeat,
+    FaultPlanChanged,
     NodeState,
     OpsCounted,
-    PlanChanged,
+    SupervisorTick,
 )
 from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted
 
@@ -61,7 +61,7 @@ class PendingEvents:
 
 
 def _count_plan_links(event: Event) -> int:
-    return len(event.plan.links) if isinstance(event, PlanChanged) else 0
+    return len(event.plan.links) if isinstance(event, FaultPlanChanged) else 0
 
 
 def _coalescing_key(event: Event) -> tuple[str, ...] | None:
@@ -71,7 +71,7 @@ def _coalescing_key(event: Event) -> tuple[str, ...] | None:
             return ("state", node)
         case OpsCounted():
             return ("ops",)
-        case Heartbeat():
+        case SupervisorTick():
             return ("tick",)
         case TrafficCounted():
             return ("traffic",)

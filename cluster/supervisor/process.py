@@ -44,17 +44,17 @@ from cluster.supervisor.debugging import DebugRelay, handle_debug_request
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.members import LabLocation
+from cluster.supervisor.launcher import LabResources
 from cluster.supervisor.output_files import OutputFiles
 from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.shutdown import end_lab
-from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.servers import count_ports
-from cluster.telemetry.specs import LabSpec, NotOpened, Opened, OwnSpec
+from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded, UserNodeOptions
 
 if TYPE_CHECKING:
-    from cluster.supervisor.own.executor import OwnExecutor
-    from cluster.supervisor.own.lab import OwnLab
+    from cluster.supervisor.own.executor import UserNodeExecutor
+    from cluster.supervisor.own.lab import UserNodeLab
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -83,7 +83,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
             resources = _allocate_resources(spec, run_dir, stack)
             zygote_log = run_dir.path / "log" / "zygote.log"
             zygote_pid, channel = fork_zygote(
-                spec.preloads, str(zygote_log), has_external_children=spec.own is not None
+                spec.preloads, str(zygote_log), has_external_children=spec.user_nodes is not None
             )
             output_files = OutputFiles(spec, run_dir)
             stack.callback(output_files.close)
@@ -109,7 +109,7 @@ def _check_resource_limits(spec: LabSpec) -> None:
     # The supervisor has one connection per node. A voter has two per other voter, plus those of its workload clients.
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
     threads = THREADS_PER_NODE * spec.nodes + spec.clients
-    if spec.own is not None:  # the router has four pipe ends and a log per node
+    if spec.user_nodes is not None:  # the router has four pipe ends and a log per node
         files = 24 + 6 * spec.nodes
         threads = spec.nodes + 1
     others = 6  # the UI process, this process and the zygote
@@ -123,12 +123,12 @@ def with_seed(spec: LabSpec) -> LabSpec:
 
 def _report_startup_failure(response_pipe: BinaryIO, reason: str, *, is_usage_error: bool) -> int:
     """Send `StartupFailed` to the UI process, and return the exit code for a usage or an environment error."""
-    response_pipe.write(STARTUP_RESPONSE.encode(NotOpened(reason, is_usage_error)))
+    response_pipe.write(STARTUP_RESPONSE.encode(StartupFailed(reason, is_usage_error)))
     response_pipe.flush()
     return EXIT_USAGE if is_usage_error else EXIT_ENVIRONMENT
 
 
-def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
+def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabResources:
     """Lock the data directory, create the clock file and allocate ports. `stack` releases the lock and ports."""
     nodes_dir = run_dir.path / "nodes"
     first_epoch = 0
@@ -138,16 +138,16 @@ def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack)
     clock_path = str(run_dir.path / "clock")
     lab_clock.create_clock_page(clock_path)
     node_ports = (0,) * spec.nodes  # user-supplied nodes use only pipes
-    if spec.own is None:
+    if spec.user_nodes is None:
         allocated = ports.allocate(spec.nodes, spec.base_port)
         stack.callback(allocated.close)
         node_ports = allocated.ports
     server_ports: tuple[int, ...] = ()
-    if spec.own is not None and spec.own.servers is not None:
-        allocated = ports.allocate(count_ports(spec.own.servers))
+    if spec.user_nodes is not None and spec.user_nodes.servers is not None:
+        allocated = ports.allocate(count_ports(spec.user_nodes.servers))
         stack.callback(allocated.close)
         server_ports = allocated.ports
-    return LabLocation(
+    return LabResources(
         run=run_dir.name,
         socket_path=run_dir.socket_path,
         log_dir=str(run_dir.path / "log"),
@@ -180,7 +180,7 @@ class _UiPipe(asyncio.Protocol):
 
 async def _serve(
     spec: LabSpec,
-    resources: LabLocation,
+    resources: LabResources,
     children: ProcessOwner,
     output_files: OutputFiles,
     ui_pipe: int,
@@ -196,12 +196,12 @@ async def _serve(
 
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
-    if spec.own is None:
+    if spec.user_nodes is None:
         lab = Lab(spec, resources, event_hub, children, tasks, output_files.write_history_line)
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        lab_type, executor_type = _import_user_node_classes(spec.own)
+        lab_type, executor_type = _import_user_node_classes(spec.user_nodes)
         lab = lab_type(
             spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
         )
@@ -239,7 +239,9 @@ async def _serve(
             await collector.open(resources.socket_path)
             _end_on_signals(loop, end, lab)
             await _watch_ui_pipe(loop, ui_pipe, attach_server, end, tasks)
-            response_pipe.write(STARTUP_RESPONSE.encode(Opened(str(Path(resources.socket_path).parent), os.getpid())))
+            response_pipe.write(
+                STARTUP_RESPONSE.encode(StartupSucceeded(str(Path(resources.socket_path).parent), os.getpid()))
+            )
             response_pipe.close()
             start()
             tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
@@ -255,17 +257,17 @@ async def _serve(
     output_files.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
     clean = await end_lab(lab, children, collector, attach_server, reason)
     output_files.flush()
-    lab.save_committed()
+    lab.save_commit_index()
     return clean and not failed
 
 
-def _import_user_node_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
+def _import_user_node_classes(options: UserNodeOptions) -> tuple[type[UserNodeLab], type[UserNodeExecutor]]:
     """Import the lab and executor classes for user-supplied nodes or servers. A built-in lab does not need them."""
     if options.servers is None:
-        from cluster.supervisor.own.executor import OwnExecutor
-        from cluster.supervisor.own.lab import OwnLab
+        from cluster.supervisor.own.executor import UserNodeExecutor
+        from cluster.supervisor.own.lab import UserNodeLab
 
-        return OwnLab, OwnExecutor
+        return UserNodeLab, UserNodeExecutor
     from cluster.supervisor.servers.executor import ServerExecutor
     from cluster.supervisor.servers.lab import ServerLab
 
@@ -273,7 +275,7 @@ def _import_user_node_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnE
 
 
 def _start_built_in_lab(lab: Lab) -> None:
-    lab.open()
+    lab.start_voters()
     startup.complete(lab)
 
 
@@ -287,7 +289,7 @@ def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None], is_reque
     If `is_requested`, the operator asked to end the lab, and it always ends. Otherwise the last operator has detached,
     and the lab ends unless it is kept.
     """
-    if not is_requested and lab.kept:
+    if not is_requested and lab.keeps_running:
         return False
     request_shutdown("the operator ended the lab" if is_requested else "the last operator detached")
     return True
@@ -296,7 +298,9 @@ def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None], is_reque
 def _end_on_signals(loop: asyncio.AbstractEventLoop, request_shutdown: Callable[[str], None], lab: Lab) -> None:
     for signum in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(signum, request_shutdown, f"the supervisor received {signum.name}")
-    loop.add_signal_handler(signal.SIGHUP, lambda: None if lab.kept else request_shutdown("the terminal was closed"))
+    loop.add_signal_handler(
+        signal.SIGHUP, lambda: None if lab.keeps_running else request_shutdown("the terminal was closed")
+    )
 
 
 async def _watch_ui_pipe(
@@ -323,13 +327,13 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
     tick = 0
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
-        lab.event_hub.emit(Heartbeat(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
+        lab.event_hub.emit(SupervisorTick(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
         drained_us = await drain_sockets()
         lab.checkers.tick(now_us(), drained_us)
         if tick % 2 == 0:
             lab.event_hub.emit(lab.checkers.stats.take_counts(now_us()))
         output_files.flush()
-        lab.save_committed()
+        lab.save_commit_index()
         if attach_server.has_had_operator:  # before that, no operator would see the event
             output_files.report_write_failures(lab.event_hub)
         tick += 1

@@ -68,7 +68,7 @@ def check_spec(spec: LabSpec) -> None:
         raise UsageError(f"unknown profile {spec.profile!r}{did_you_mean(spec.profile, PROFILES)}")
     if not 0 <= spec.workload_rate <= 100_000:
         raise UsageError(f"the workload rate must be 0 to 100000 operations per second, not {spec.workload_rate:g}")
-    clients_max = 32 if spec.own is None else USER_NODE_CLIENTS_MAX
+    clients_max = 32 if spec.user_nodes is None else USER_NODE_CLIENTS_MAX
     if not 1 <= spec.clients <= clients_max:
         raise UsageError(f"the workload must have 1 to {clients_max} clients, not {spec.clients}")
     check_bug_names(spec.injected_bugs)
@@ -77,7 +77,7 @@ def check_spec(spec: LabSpec) -> None:
 
 
 def nodes_of(spec: LabSpec) -> tuple[NodeId, ...]:
-    return spec.members or tuple(f"n{number}" for number in range(1, spec.nodes + 1))
+    return spec.node_names or tuple(f"n{number}" for number in range(1, spec.nodes + 1))
 
 
 def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
@@ -123,6 +123,6 @@ def _slow_down_for_large_lab(policy: Policy, node_count: int) -> Policy:
     )
 
 
-def state_interval_us(spec: LabSpec) -> Micros:
+def state_report_interval_us(spec: LabSpec) -> Micros:
     """Return the interval at which each node reports its state. It depends on the number of nodes."""
     return report_interval_us(spec.nodes)

@@ -10,8 +10,8 @@ from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.commands.model import Every
-from cluster.faults.leases import Lease, LeaseTable
+from cluster.commands.model import Repeat
+from cluster.faults.fault_table import ActiveFault, FaultTable
 from cluster.telemetry.script.results import repetition_client_name
 
 
@@ -21,9 +21,9 @@ class ExecuteCommand(Protocol):
     def __call__(self, issuer: str, request: int, text: str) -> None: ...
 
 
-async def repeat(every: Lease, fault_table: LeaseTable, clock: LabClock, execute: ExecuteCommand) -> None:
+async def repeat(every: ActiveFault, fault_table: FaultTable, clock: LabClock, execute: ExecuteCommand) -> None:
     """Execute the command of an `every` at its interval, for as long as the `every` is active."""
-    assert isinstance(every.command, Every), "nothing else repeats"
+    assert isinstance(every.command, Repeat), "nothing else repeats"
     text = every.command.command.canonical()
     every_us = every.command.every_us
     due_us = clock.now(now_us())

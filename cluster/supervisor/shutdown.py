@@ -25,8 +25,8 @@ async def end_lab(
 ) -> bool:
     """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
     lab.begin_shutdown()
-    lab.faults.clear(ENDED_WITH_LAB)
-    if lab.leases.frozen:
+    lab.injector.clear(ENDED_WITH_LAB)
+    if lab.fault_table.frozen:
         lab.clock.set_speed(REAL_TIME_SPEED, now_us())
         lab.event_hub.emit(FreezeChanged(now_us(), False))
     names = (*lab.fleet.clients, *lab.fleet.nodes)

@@ -25,11 +25,11 @@ async def _start_non_voters(lab: Lab) -> None:
 
     A node that has already been started and has gone down since stays down.
     """
-    if len(lab.members.voters) < len(lab.members.nodes):
+    if len(lab.launcher.voters) < len(lab.launcher.nodes):
         await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, _STAGE_TIMEOUT_US)
-    for node in lab.members.nodes:
-        if lab.fleet.never_started(node) and not lab.ending:
-            lab.members.start_node(node, "started")
+    for node in lab.launcher.nodes:
+        if lab.fleet.never_started(node) and not lab.is_shutting_down:
+            lab.launcher.start_node(node, "started")
 
 
 async def _start_workload(lab: Lab) -> None:
@@ -38,9 +38,9 @@ async def _start_workload(lab: Lab) -> None:
     Starting the clients earlier would take CPU from the voters, and requests sent before the election would only fail.
     """
     await lab.event_hub.wait_until(
-        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_TIMEOUT_US
+        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.launcher.voters), _STAGE_TIMEOUT_US
     )
-    lab.members.start_clients("started")
+    lab.launcher.start_clients("started")
     await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US)
     lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
 
@@ -48,4 +48,4 @@ async def _start_workload(lab: Lab) -> None:
 async def _send_first_rumour(lab: Lab) -> None:
     """Send a rumour once all nodes are reporting, so that every lab shows and measures gossip propagation."""
     if await lab.event_hub.wait_until(lambda view: all(node.state for node in view.nodes.values()), LEADER_TIMEOUT_US):
-        lab.nodes.send_command(lab.rng.choice(lab.members.nodes), "rumour", "lab started")
+        lab.nodes.send_command(lab.rng.choice(lab.launcher.nodes), "rumour", "lab started")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId, Role
-from cluster.faults.leases import LeaseTable
+from cluster.faults.fault_table import FaultTable
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
@@ -20,7 +20,7 @@ class TimeControl:
     def __init__(
         self,
         clock: LabClockWriter,
-        fault_table: LeaseTable,
+        fault_table: FaultTable,
         event_hub: EventHub,
         injector: FaultInjector,
         nodes: ConnectedNodes,

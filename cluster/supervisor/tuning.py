@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import with_setting
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import (
     Tuning,
     TuningChange,
@@ -26,7 +26,7 @@ from cluster.commands.tuning import (
 from cluster.core.policy import Policy
 from cluster.core.types import Micros
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.members import Members
+from cluster.supervisor.launcher import ProcessLauncher
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.telemetry.events import TuningChanged
 from cluster.telemetry.view import UNDOABLE_TUNINGS_MAX
@@ -48,9 +48,9 @@ class _SetEdit(msgspec.Struct, frozen=True, eq=False):
 
 
 class Tuner:
-    """Keeps `Members.policy` (the start policy) and the connected nodes up to date with the edits."""
+    """Keeps `ProcessLauncher.policy` (the start policy) and the connected nodes up to date with the edits."""
 
-    def __init__(self, members: Members, nodes: ConnectedNodes, event_hub: EventHub) -> None:
+    def __init__(self, members: ProcessLauncher, nodes: ConnectedNodes, event_hub: EventHub) -> None:
         self._members = members
         self._nodes = nodes
         self._event_hub = event_hub
@@ -63,7 +63,7 @@ class Tuner:
         """Describe the running policy, and the values in which the start policy differs from it."""
         running = Tuning.from_policy(self._running)
         start = Tuning.from_policy(self._members.policy)
-        pending = ", ".join(f"{field} {start.format_value(field)}" for field in running.changed_fields(start))
+        pending = ", ".join(f"{field} {start.format_value(field)}" for field in running.changed_parameters(start))
         return running.describe() + (f"; nodes that start or restart will use {pending}" if pending else "")
 
     def tune(self, changes: tuple[TuningChange, ...], issuer: str) -> str:
@@ -82,7 +82,7 @@ class Tuner:
         self._members.policy = with_setting(self._members.policy, setting, value)
         self._untuned = with_setting(self._untuned, setting, value)
         self._append(_SetEdit(setting, value))
-        self._nodes.set_start_policy(self._members.policy)
+        self._nodes.set_tuning_on_connect(self._members.policy)
 
     def last_tuned_us(self, client: str) -> Micros | None:
         """Return the time of the client's newest `tune` command that can be undone, or None if it has none."""
@@ -129,8 +129,8 @@ class Tuner:
             running, start = _apply_edit(running, start, edit)
         self._running = running
         self._members.policy = start
-        self._nodes.set_start_policy(start)
-        self._nodes.tune(running, attributes_changed_by(changes))
+        self._nodes.set_tuning_on_connect(start)
+        self._nodes.tune_connected(running, attributes_changed_by(changes))
         after = Tuning.from_policy(running)
         self._event_hub.emit(TuningChanged(now_us(), after, cause, issuer, changes))
         return before.describe_change(after)
@@ -145,5 +145,5 @@ def _apply_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> t
 
 def _describe_unused_fields(changes: tuple[TuningChange, ...], detector: str) -> str:
     """Return a note that names the changed settings that the active failure detector ignores, or ""."""
-    unused = [field for field, _ in changes if detector not in TUNABLE_FIELDS[field].used_by]
+    unused = [field for field, _ in changes if detector not in TUNABLE_PARAMETERS[field].used_by]
     return f"; the {detector} detector does not use {' or '.join(unused)}" if unused else ""

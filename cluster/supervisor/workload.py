@@ -11,7 +11,7 @@ from cluster.supervisor.checkers import Checkers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
-from cluster.telemetry.control import AckedCountResult
+from cluster.telemetry.control import AckedWritesResult
 from cluster.telemetry.roster import find_running_leader
 
 LEADER_TIMEOUT_US: Micros = 30 * SECOND  # how long to wait for a leader to be elected
@@ -77,7 +77,7 @@ class Workload:
         counts = {
             name: response
             for name, response in zip(clients, responses, strict=True)
-            if isinstance(response, AckedCountResult)
+            if isinstance(response, AckedWritesResult)
         }
         self._checkers.report_acked_counts([*counts.values()], now_us(), self._describe_missing_clients({*counts}))
 

@@ -40,9 +40,9 @@ def build_template(
         seed=0,
         nodes=nodes,
         steps=default_steps if steps is None else steps,
-        faults=parse_fault_kinds(faults or default_faults),
-        mistakes=tuple(match_name(name, bug_settings()) or name for name in bugs),
-        calm=calm,
+        fault_kinds=parse_fault_kinds(faults or default_faults),
+        injected_bugs=tuple(match_name(name, bug_settings()) or name for name in bugs),
+        uniform_environment=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,
     )

@@ -16,21 +16,21 @@ REJECTED_LINES_MAX = 20
 
 def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, object]:
     """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
-    counters = totals.exercised
+    counters = totals.counters
     wall_s = max(totals.wall_s, 1e-9)
     omitted = {
         "violations": totals.violating_seeds - len(totals.failures),
         "refused": len(totals.rejected_lines) - REJECTED_LINES_MAX,
     }
     return {
-        "verdict": totals.verdict,
+        "verdict": totals.status,
         "interrupted": totals.interrupted,
-        "seeds": totals.seeds,
+        "seeds": totals.seed_count,
         "steps": totals.steps,
         "messages": totals.messages,
         "messages_per_s": round(totals.messages / wall_s),
         "heartbeats": totals.heartbeats,
-        "gossip": totals.gossip,
+        "gossip": totals.gossip_messages,
         "virtual_s": round(totals.virtual_us / SECOND, 3),
         "virtual_s_per_s": round(totals.virtual_us / SECOND / wall_s, 1),
         "wall_s": round(totals.wall_s, 3),
@@ -39,7 +39,7 @@ def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, objec
         "exercised": msgspec.structs.asdict(counters),
         "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
         "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
-        "script": [line.document() for line in totals.lines],
+        "script": [line.document() for line in totals.script_results],
         "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
         "truncated": {name: count for name, count in omitted.items() if count > 0},
         "trace_hash": totals.trace_hash,
@@ -72,7 +72,7 @@ def _sampled_conditions(setup: Setup) -> dict[str, object]:
     policy = build_policy(setup, sampled)
     raft = policy.raft
     return {
-        "calm": setup.calm,
+        "calm": setup.uniform_environment,
         "latency_us": sampled.latency_us,
         "jitter_us": sampled.jitter_us,
         "slow_message_share": sampled.slow_message_share,

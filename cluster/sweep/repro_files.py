@@ -14,7 +14,7 @@ def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str
     repros: dict[int, str] = {}
     for failure in totals.failures:
         seed = failure.outcome.setup.seed
-        path = folder / "-".join(("repro", *failure.outcome.setup.mistakes, f"{seed}.json"))
+        path = folder / "-".join(("repro", *failure.outcome.setup.injected_bugs, f"{seed}.json"))
         try:
             folder.mkdir(parents=True, exist_ok=True)
             write_atomically(path, encode_repro(build_repro(failure.minimized)))

@@ -56,7 +56,7 @@ def sweep(
     totals = SweepTotals()
     hashes = hashlib.blake2b(digest_size=16)
     failing = list[Outcome]()
-    totals.lines = [LineResult(line) for line in script]
+    totals.script_results = [LineResult(line) for line in script]
     outcomes = chain.from_iterable(engine(split_into_chunks(template, first, last)))
     try:
         for outcome in outcomes:
@@ -71,7 +71,7 @@ def sweep(
     except KeyboardInterrupt:
         totals.interrupted = True
     except EnvironmentFailed as error:
-        if not totals.seeds:
+        if not totals.seed_count:
             raise
         totals.interrupted = True
         totals.error_message = str(error)

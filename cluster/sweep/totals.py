@@ -26,26 +26,26 @@ class Failure(msgspec.Struct, frozen=True):
 class SweepTotals(msgspec.Struct):
     """The running totals of a sweep. Counts and durations are sums over its `Outcome`s, except for `wall_s`."""
 
-    seeds: int = 0
+    seed_count: int = 0
     steps: int = 0
     messages: int = 0
     heartbeats: int = 0
-    gossip: int = 0
+    gossip_messages: int = 0
     virtual_us: Micros = 0
     wall_s: float = 0.0
     violating_seeds: int = 0  # seeds with a violation
     unchecked_seeds: int = 0  # seeds whose client history could not be fully checked
-    exercised: RunCounters = msgspec.field(default_factory=RunCounters)
+    counters: RunCounters = msgspec.field(default_factory=RunCounters)
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
-    lines: list[LineResult] = []  # one for each script line, merged over all seeds
+    script_results: list[LineResult] = []  # one for each script line, merged over all seeds
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
 
     @property
-    def verdict(self) -> str:
+    def status(self) -> str:
         """The result of `derive_verdict` as one word for reports: "violated", "unknown", "vacuous" or "good"."""
         code = self.derive_verdict().code
         if code is ExitCode.UNKNOWN:
@@ -60,7 +60,7 @@ class SweepTotals(msgspec.Struct):
             unknown = f"the client history of {count} seed{'s' * (count != 1)} could not be fully checked"
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
-        return derive_verdict(self.lines, violated=self.violating_seeds > 0, inconclusive_reason=unknown)
+        return derive_verdict(self.script_results, violated=self.violating_seeds > 0, inconclusive_reason=unknown)
 
     @property
     def vacuous(self) -> bool:
@@ -68,21 +68,21 @@ class SweepTotals(msgspec.Struct):
 
         If the sweep has a script, a successful read is accepted in place of an acknowledged write.
         """
-        counters = self.exercised
-        return not (counters.leader_changes and (counters.acked or (self.lines and counters.reads)))
+        counters = self.counters
+        return not (counters.leader_changes and (counters.acked or (self.script_results and counters.reads)))
 
     def add(self, outcome: Outcome) -> None:
-        self.seeds += 1
+        self.seed_count += 1
         self.steps += outcome.steps
         self.messages += outcome.messages
         self.heartbeats += outcome.heartbeats
-        self.gossip += outcome.gossip
+        self.gossip_messages += outcome.gossip
         self.virtual_us += outcome.virtual_us
-        self.exercised.add(outcome.exercised)
+        self.counters.add(outcome.exercised)
         self.violating_seeds += outcome.violation is not None
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
-        self.lines = self.lines or [LineResult(result.line) for result in outcome.lines]
-        for total, result in zip(self.lines, outcome.lines, strict=True):
+        self.script_results = self.script_results or [LineResult(result.line) for result in outcome.lines]
+        for total, result in zip(self.script_results, outcome.lines, strict=True):
             total.merge(result)

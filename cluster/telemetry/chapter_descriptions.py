@@ -136,10 +136,10 @@ def _without_duration(text: str) -> str:
     return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
 
 
-def _parse_fault(text: str) -> model.Leased | None:
+def _parse_fault(text: str) -> model.ExpiringCommand | None:
     """Parse a fault command. Return None if `text` is not one, which happens only in a damaged recording."""
     try:
         command = parse(text)
     except UsageError:
         return None
-    return command if isinstance(command, model.Leased) else None
+    return command if isinstance(command, model.ExpiringCommand) else None

@@ -32,7 +32,7 @@ _CHAPTER_EVENTS: Final = frozenset(
         e.RoleReported,
         e.FaultBegan,
         e.FaultEnded,
-        e.PlanChanged,
+        e.FaultPlanChanged,
         e.TuningChanged,
         e.FreezeChanged,
         e.CommandDone,
@@ -49,7 +49,7 @@ _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.
 # Seeking to a chapter also replays the effects that follow its start within this time, so that the viewer sees the
 # killed node already down, or the partition already in place.
 _EFFECT_DELAY_US: Micros = SECOND // 10
-_EFFECT_EVENTS = (e.PlanChanged, e.ProcessChanged)
+_EFFECT_EVENTS = (e.FaultPlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
 
 

@@ -37,13 +37,13 @@ class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
 # ---- supervisor -> node -------------------------------------------------------------------------------------------
 
 
-class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="set-plan"):
+class SetFaultPlan(msgspec.Struct, frozen=True, array_like=True, tag="set-plan"):
     """Replaces the faults that a node applies."""
 
     plan: FaultPlan
 
 
-class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
+class SetRaftPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
     """Changes the Raft policy of a running node. After a restart, the policy in `NodeSpec` applies."""
 
     raft: RaftPolicy
@@ -54,12 +54,12 @@ class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
 
     gossip: GossipPolicy
     detect: DetectPolicy
-    settings: tuple[str, ...]
+    attributes: tuple[str, ...]
 
     def apply_to(self, policy: Policy) -> Policy:
         """Return a copy of `policy` with the named attributes changed."""
-        gossip = {name: value for name, value in asdict(self.gossip).items() if name in self.settings}
-        detect = {name: value for name, value in asdict(self.detect).items() if name in self.settings}
+        gossip = {name: value for name, value in asdict(self.gossip).items() if name in self.attributes}
+        detect = {name: value for name, value in asdict(self.detect).items() if name in self.attributes}
         return replace(policy, gossip=replace(policy.gossip, **gossip), detect=replace(policy.detect, **detect))
 
 
@@ -86,10 +86,10 @@ class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
     Attached clients also send this message to the supervisor.
     """
 
-    drop_at: tuple[NodeId, ...] = ()
+    nodes_dropping_message: tuple[NodeId, ...] = ()
 
 
-class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
+class NodeRequest(msgspec.Struct, frozen=True, array_like=True, tag="do"):
     """Passes an operator command, such as a leadership transfer, to a node.
 
     If `request` is nonzero, the node responds with a `NodeResponse` that carries the same number.
@@ -103,14 +103,14 @@ class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
 class MembersChanged(msgspec.Struct, frozen=True, array_like=True, tag="meet"):
     """All nodes with their ports, and the voters. Sent to nodes and workload clients on connect and on each change."""
 
-    members: dict[NodeId, int]
+    ports: dict[NodeId, int]
     voters: tuple[NodeId, ...] = ()  # empty if not known yet
 
 
 # ---- node -> supervisor -------------------------------------------------------------------------------------------
 
 
-class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
+class NodeEventBatch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
     """Telemetry events from one node."""
 
     events: tuple[NodeEvent, ...]
@@ -125,7 +125,7 @@ class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
 
     node: NodeId
     body: bytes
-    missed: int = 0
+    dropped_count: int = 0
 
 
 class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
@@ -141,7 +141,7 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
     message: RaftMessage | GossipMessage | None = None
 
 
-class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
+class NodeResponse(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
     """The response to a `NodeRequest`. `rejection` is the reason for rejecting it, or "" if it was accepted.
 
     `is_temporary` is true if a retry of the rejected command may succeed.
@@ -161,13 +161,13 @@ class SetRate(msgspec.Struct, frozen=True, array_like=True, tag="rate"):
     rate: float
 
 
-class CountAcked(msgspec.Struct, frozen=True, array_like=True, tag="count"):
+class VerifyAckedWrites(msgspec.Struct, frozen=True, array_like=True, tag="count"):
     """Requests that a workload client verify all its acknowledged writes and respond with `AckedWritesResult`."""
 
     request: int
 
 
-class AckedCountResult(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
+class AckedWritesResult(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
     """The response to `VerifyAckedWrites`: how many writes were acknowledged, and how many of those are lost.
 
     If not `complete`, the cluster could not be read and `lost` is meaningless.
@@ -181,7 +181,7 @@ class AckedCountResult(msgspec.Struct, frozen=True, array_like=True, tag="counte
     first_lost: tuple[str, int, int | None] | None = None  # key, acknowledged value, present value
 
 
-class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
+class RunOperation(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     """Requests that a workload client run an operator's `put` or `get`, retrying for up to `within_us`.
 
     `mode` is the read mode of a `get`.
@@ -195,7 +195,7 @@ class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     within_us: Micros = 4_000_000
 
 
-class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
+class OperationResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
     """The response to `RunOperation`. `outcome` is "ok" on success, and `text` describes the result for display."""
 
     request: int
@@ -204,7 +204,7 @@ class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
     value: str | None = None  # read by a `get`
 
 
-class History(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
+class HistoryBatch(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
     """A workload client's invocations and completions, in order. They are batched for a few milliseconds at most."""
 
     lines: tuple[HistoryLine, ...]
@@ -251,29 +251,29 @@ class Goodbye(msgspec.Struct, frozen=True, array_like=True, tag="bye"):
     `keep` command prevent that.
     """
 
-    end: bool = False
+    stops_lab: bool = False
 
 
 ControlMessage = (
     Hello
-    | SetPlan
-    | SetPolicy
+    | SetFaultPlan
+    | SetRaftPolicy
     | SetTuning
     | SetTracing
     | SetBreakpoints
     | ResumeNodes
-    | NodeOrder
+    | NodeRequest
     | MembersChanged
-    | Batch
+    | NodeEventBatch
     | TraceBatch
     | BreakpointReached
-    | OrderResult
+    | NodeResponse
     | SetRate
-    | CountAcked
-    | AckedCountResult
-    | RunOnce
-    | RunOnceResult
-    | History
+    | VerifyAckedWrites
+    | AckedWritesResult
+    | RunOperation
+    | OperationResult
+    | HistoryBatch
     | SubmitCommand
     | Welcome
     | EventBatch

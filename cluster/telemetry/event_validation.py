@@ -105,7 +105,7 @@ def _is_plausible(event: e.Event, known_nodes: frozenset[NodeId]) -> bool:
             return tuning.is_plausible and all(len(field + value) <= LINE_CHARS_MAX for field, value in changes)
         case e.NodeAdded(node=node):
             return is_node_id(node) and len(known_nodes) <= NODES_MAX
-        case e.PlanChanged(plan=plan, sides=sides):
+        case e.FaultPlanChanged(plan=plan, sides=sides):
             fits = 0 < plan.pace <= 1 and len(plan.links) <= NODES_MAX**2 and len(plan.nodes) <= NODES_MAX
             return fits and (
                 not (sides and known_nodes) or sorted(node for side in sides for node in side) == sorted(known_nodes)
@@ -132,7 +132,7 @@ def _is_own_node_id(text: str) -> bool:
 
 def _is_possible_lab(lab: e.LabOpened, known_nodes: frozenset[NodeId]) -> bool:
     """Return whether the lab's node names are valid, and its settings can be used to scale the dashboard's charts."""
-    is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
+    is_valid_id = _is_own_node_id if lab.kind == traffic.KIND_USER_NODES else is_node_id
     named = (
         0 < len(lab.nodes) == len(known_nodes)
         and all(map(is_valid_id, lab.nodes))
@@ -164,7 +164,7 @@ def _are_possible_servers(lab: e.LabOpened) -> bool:
 def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:
     """Return the nodes that must exist for the event to be valid."""
     match event:
-        case e.NodeState(node=node, progress=progress, beliefs=beliefs):
+        case e.NodeState(node=node, progress=progress, peer_statuses=beliefs):
             return (node, *(peer.node for peer in progress), *(belief.node for belief in beliefs))
         case e.SuspicionChanged(node=node, subject=subject) | e.ShadowSuspicion(node=node, subject=subject):
             return (node, subject)

@@ -14,7 +14,6 @@ Invariants:
 from __future__ import annotations
 
 from cluster.telemetry.exits import UnexpectedExit as UnexpectedExit
-from cluster.telemetry.node_events import Belief as Belief
 from cluster.telemetry.node_events import ClockGap as ClockGap
 from cluster.telemetry.node_events import DigestReported as DigestReported
 from cluster.telemetry.node_events import DiskStalled as DiskStalled
@@ -27,6 +26,7 @@ from cluster.telemetry.node_events import NodeReady as NodeReady
 from cluster.telemetry.node_events import NodeState as NodeState
 from cluster.telemetry.node_events import NodeWarning as NodeWarning
 from cluster.telemetry.node_events import PeerProgress as PeerProgress
+from cluster.telemetry.node_events import PeerStatus as PeerStatus
 from cluster.telemetry.node_events import RoleReported as RoleReported
 from cluster.telemetry.node_events import RumourLearned as RumourLearned
 from cluster.telemetry.node_events import ShadowSuspicion as ShadowSuspicion
@@ -38,23 +38,23 @@ from cluster.telemetry.node_events import VoteReported as VoteReported
 from cluster.telemetry.supervisor_events import ENDED_BY_CRASH as ENDED_BY_CRASH
 from cluster.telemetry.supervisor_events import ENDED_WITH_LAB as ENDED_WITH_LAB
 from cluster.telemetry.supervisor_events import RECORDER as RECORDER
-from cluster.telemetry.supervisor_events import AckedCounted as AckedCounted
+from cluster.telemetry.supervisor_events import AckedWritesVerified as AckedWritesVerified
 from cluster.telemetry.supervisor_events import AttachmentChanged as AttachmentChanged
 from cluster.telemetry.supervisor_events import CheckStatusChanged as CheckStatusChanged
 from cluster.telemetry.supervisor_events import CommandDone as CommandDone
 from cluster.telemetry.supervisor_events import FaultBegan as FaultBegan
 from cluster.telemetry.supervisor_events import FaultEnded as FaultEnded
+from cluster.telemetry.supervisor_events import FaultPlanChanged as FaultPlanChanged
 from cluster.telemetry.supervisor_events import FreezeChanged as FreezeChanged
-from cluster.telemetry.supervisor_events import Heartbeat as Heartbeat
+from cluster.telemetry.supervisor_events import KeepRunningEnabled as KeepRunningEnabled
 from cluster.telemetry.supervisor_events import LabClosed as LabClosed
-from cluster.telemetry.supervisor_events import LabKept as LabKept
 from cluster.telemetry.supervisor_events import LabOpened as LabOpened
 from cluster.telemetry.supervisor_events import NodeAdded as NodeAdded
 from cluster.telemetry.supervisor_events import OpsCounted as OpsCounted
-from cluster.telemetry.supervisor_events import PlanChanged as PlanChanged
 from cluster.telemetry.supervisor_events import ProcessChanged as ProcessChanged
-from cluster.telemetry.supervisor_events import TruthEvent as TruthEvent
+from cluster.telemetry.supervisor_events import SupervisorEvent as SupervisorEvent
+from cluster.telemetry.supervisor_events import SupervisorTick as SupervisorTick
 from cluster.telemetry.supervisor_events import TuningChanged as TuningChanged
 from cluster.telemetry.traffic import TrafficEvent
 
-Event = NodeEvent | TruthEvent | TrafficEvent
+Event = NodeEvent | SupervisorEvent | TrafficEvent

@@ -48,9 +48,9 @@ from cluster.telemetry.view import (
     EXITS_MAX,
     FAULTS_MAX,
     RUMOURS_MAX,
+    SUSPICIONS_MAX,
     TUNINGS_MAX,
     UNDOABLE_TUNINGS_MAX,
-    VERDICTS_MAX,
     VOTES_MAX,
     ClusterView,
     FaultView,
@@ -129,7 +129,7 @@ def _on_lab_opened(view: ClusterView, event: events.LabOpened) -> ClusterView:
     node_count = "1 node" if len(event.nodes) == 1 else f"{len(event.nodes)} nodes"
     voter_count = "1 voter" if len(event.voters) == 1 else f"{len(event.voters)} voters"
     detail = f"{node_count}, {voter_count}, quorum {event.quorum}, profile {event.profile}"
-    if event.kind == traffic.OWN:
+    if event.kind == traffic.KIND_USER_NODES:
         detail = f"{node_count} of {event.program}, workload {event.workload}"
     if event.servers:
         names = ", ".join(server.name for server in event.servers)
@@ -168,7 +168,7 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
         "reason": event.reason,
     }
     if event.epoch != known.epoch:
-        view = _replace_node(view, event.node, state=None, cpu_percent=0.0, frozen_us=0, dropped_before=())
+        view = _replace_node(view, event.node, state=None, cpu_percent=0.0, last_pause_us=0, dropped_before=())
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
         view = record_resignation(
@@ -191,10 +191,10 @@ def _on_unexpected_exit(view: ClusterView, event: events.UnexpectedExit) -> Clus
 
 
 def _on_node_ready(view: ClusterView, event: events.NodeReady) -> ClusterView:
-    if view.is_own:
+    if view.has_user_nodes:
         text = "passed its readiness check" if view.servers else "acknowledged init"
         return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
-    entries = "1 entry" if event.recovered == 1 else f"{event.recovered} entries"
+    entries = "1 entry" if event.last_index == 1 else f"{event.last_index} entries"
     recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
     return _add_log_line(
         view, event.at_us, event.node, "READY", f"pid {event.pid}, {recovered}", pid=event.pid, public_text=recovered
@@ -220,10 +220,12 @@ def _on_node_state(view: ClusterView, event: events.NodeState) -> ClusterView:
 def _without_unknown_nodes(view: ClusterView, state: events.NodeState) -> events.NodeState:
     """Remove the state's references to nodes that are not in the view. Looking those up would fail."""
     nodes = view.nodes
-    if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
+    if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.peer_statuses]}:
         return state
     progress = tuple(peer for peer in state.progress if peer.node in nodes)
-    return replace(state, progress=progress, beliefs=tuple(belief for belief in state.beliefs if belief.node in nodes))
+    return replace(
+        state, progress=progress, peer_statuses=tuple(belief for belief in state.peer_statuses if belief.node in nodes)
+    )
 
 
 # ---- Raft ---------------------------------------------------------------------------------------------------------
@@ -233,7 +235,7 @@ def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterV
     view = _update_role(view, event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
-        text = event.reason if view.is_own and not event.term else f"term {event.term}: {event.reason}"
+        text = event.reason if view.has_user_nodes and not event.term else f"term {event.term}: {event.reason}"
         return _add_log_line(view, event.at_us, event.node, "LEADER", text)
     if event.role in ("candidate", "precandidate"):
         election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
@@ -248,7 +250,7 @@ def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterV
     if after is view:
         return view
     led_term = next(leader_term.term for leader_term in reversed(after.leader_terms) if leader_term.node == event.node)
-    text = event.reason if view.is_own and not led_term else f"term {led_term}: {event.reason}"
+    text = event.reason if view.has_user_nodes and not led_term else f"term {led_term}: {event.reason}"
     return _add_log_line(after, event.at_us, event.node, "RESIGN", text)
 
 
@@ -310,8 +312,8 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
     if lab is None:
         return view
     # An older configuration at index 0 comes from the first leader of an empty log, which means that the lab was reset.
-    reported = (event.term, event.index, event.committed)
-    stale = known is not None and (known.term, known.index, known.committed) > reported
+    reported = (event.term, event.index, event.is_committed)
+    stale = known is not None and (known.term, known.index, known.is_committed) > reported
     if stale and event.index:
         return view
     membership = event.membership
@@ -319,19 +321,19 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
         view, group=event, lab=replace(lab, voters=membership.voters, quorum=len(membership.voters) // 2 + 1)
     )
     before = Membership(lab.voters) if known is None else known.membership
-    if before == membership and (known is None or known.committed == event.committed):
+    if before == membership and (known is None or known.is_committed == event.is_committed):
         return view
     return _add_log_line(
         view,
         event.at_us,
         event.node,
         KIND_MEMBERS,
-        f"voters {membership}{'' if event.committed else ' (not yet committed)'}",
+        f"voters {membership}{'' if event.is_committed else ' (not yet committed)'}",
     )
 
 
 def _on_disk_stalled(view: ClusterView, event: events.DiskStalled) -> ClusterView:
-    text = f"steps down: disk stalled for {format_duration(event.since_us)}"
+    text = f"steps down: disk stalled for {format_duration(event.duration_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 
 
@@ -345,11 +347,11 @@ def _ignore_event(view: ClusterView, event: events.Event) -> ClusterView:
 
 def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> ClusterView:
     suspicion = classify_suspicion(view, event)
-    view = replace(view, verdicts=(*view.verdicts, suspicion)[-VERDICTS_MAX:])
+    view = replace(view, verdicts=(*view.verdicts, suspicion)[-SUSPICIONS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
-    if event.convicted:
+    if event.is_suspected:
         text = f"{event.subject}, silent for {format_duration(event.silence_us)}, {phi}"
-        outcome = "correct" if suspicion.truth is SuspicionOutcome.CORRECT else "false positive"
+        outcome = "correct" if suspicion.outcome is SuspicionOutcome.CORRECT else "false positive"
         return _add_log_line(
             view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text
         )
@@ -405,7 +407,7 @@ def _on_rumour_learned(view: ClusterView, event: events.RumourLearned) -> Cluste
 
 
 def _on_clock_gap(view: ClusterView, event: events.ClockGap) -> ClusterView:
-    view = _replace_node(view, event.node, frozen_us=event.gap_us)
+    view = _replace_node(view, event.node, last_pause_us=event.gap_us)
     return _add_log_line(
         view, event.at_us, event.node, "GAP", f"detected a local pause of {format_duration(event.gap_us)}"
     )
@@ -455,7 +457,7 @@ def _on_fault_ended(view: ClusterView, event: events.FaultEnded) -> ClusterView:
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 
 
-def _on_fault_plan_changed(view: ClusterView, event: events.PlanChanged) -> ClusterView:
+def _on_fault_plan_changed(view: ClusterView, event: events.FaultPlanChanged) -> ClusterView:
     """Apply the combined effect of the active faults: the speed of lab time, partitions and blocked links."""
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
     return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
@@ -485,7 +487,7 @@ def _on_check_changed(view: ClusterView, event: events.CheckStatusChanged) -> Cl
     return _add_log_line(view, event.at_us, "", KIND_CHECK, f"{status}: {evidence}" if evidence else status)
 
 
-def _on_acked_writes_verified(view: ClusterView, event: events.AckedCounted) -> ClusterView:
+def _on_acked_writes_verified(view: ClusterView, event: events.AckedWritesVerified) -> ClusterView:
     view = replace(view, acked=event)
     # Only single-writer keys are counted. Shared keys are checked for linearizability instead.
     text = f"{event.lost} of {event.acked} acknowledged writes lost (per-client keys)"
@@ -508,7 +510,7 @@ def _on_freeze_changed(view: ClusterView, event: events.FreezeChanged) -> Cluste
     )
 
 
-def _on_supervisor_tick(view: ClusterView, event: events.Heartbeat) -> ClusterView:
+def _on_supervisor_tick(view: ClusterView, event: events.SupervisorTick) -> ClusterView:
     return with_new_sample(view, event.at_us)
 
 
@@ -522,9 +524,9 @@ def _on_lab_closed(view: ClusterView, event: events.LabClosed) -> ClusterView:
 # ---- user-supplied nodes --------------------------------------------------------------------------------------------
 
 _PHASE_TEXTS = {
-    traffic.RUNNING: "all nodes are initialized; workload started",
-    traffic.FINISHING: "faults healed; running final reads and checks",
-    traffic.FINISHED: "final checks finished",
+    traffic.PHASE_RUNNING: "all nodes are initialized; workload started",
+    traffic.PHASE_FINISHING: "faults healed; running final reads and checks",
+    traffic.PHASE_FINISHED: "final checks finished",
 }
 
 
@@ -535,12 +537,12 @@ def _on_traffic_event(view: ClusterView, event: traffic.TrafficEvent) -> Cluster
 
 def _on_phase_changed(view: ClusterView, event: traffic.PhaseChanged) -> ClusterView:
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
-    if event.phase == traffic.RUNNING and view.lab is not None and view.servers:
+    if event.phase == traffic.PHASE_RUNNING and view.lab is not None and view.servers:
         text = "all servers are ready" + ("; workload started" if view.lab.workload else "")
     return _add_log_line(_on_traffic_event(view, event), event.at_us, "", "LAB", text)
 
 
-def _on_messages_manipulated(view: ClusterView, event: traffic.Intervened) -> ClusterView:
+def _on_messages_manipulated(view: ClusterView, event: traffic.MessagesManipulated) -> ClusterView:
     """Record and log a command that acted on messages, such as `drop m1207`."""
     text = f"{event.text} by {event.by}"
     return _add_log_line(_on_traffic_event(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
@@ -572,15 +574,15 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.NodeWarning: _on_node_warning,
     events.FaultBegan: _on_fault_began,
     events.FaultEnded: _on_fault_ended,
-    events.PlanChanged: _on_fault_plan_changed,
+    events.FaultPlanChanged: _on_fault_plan_changed,
     events.CommandDone: _on_command_done,
     events.AttachmentChanged: apply_client_change,
-    events.LabKept: lambda view, event: replace(view, kept=True),
+    events.KeepRunningEnabled: lambda view, event: replace(view, kept=True),
     events.OpsCounted: _on_ops_counted,
     events.CheckStatusChanged: _on_check_changed,
-    events.AckedCounted: _on_acked_writes_verified,
+    events.AckedWritesVerified: _on_acked_writes_verified,
     events.FreezeChanged: _on_freeze_changed,
-    events.Heartbeat: _on_supervisor_tick,
+    events.SupervisorTick: _on_supervisor_tick,
     events.LabClosed: _on_lab_closed,
     traffic.TrafficCounted: _on_traffic_event,
     traffic.MessagesLogged: _on_traffic_event,
@@ -589,5 +591,5 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
     traffic.PhaseChanged: _on_phase_changed,
-    traffic.Intervened: _on_messages_manipulated,
+    traffic.MessagesManipulated: _on_messages_manipulated,
 }

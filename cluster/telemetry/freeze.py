@@ -53,7 +53,7 @@ def _is_paused_by_fault(view: ClusterView, node: NodeId) -> bool:
 def apply_freeze_change(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     """Return the view after the lab froze or resumed, or was set to freeze at the next leader election."""
     view = with_clock_pace(
-        replace(view, freeze_condition=event.until), event.at_us, 0.0 if event.frozen else view.plan.pace
+        replace(view, freeze_condition=event.freeze_condition), event.at_us, 0.0 if event.frozen else view.plan.pace
     )
     return replace(view, frozen=event.frozen) if event.frozen or not view.frozen else _resume_view(view, event.at_us)
 

@@ -17,11 +17,11 @@ import msgspec
 
 from cluster.core.detect.events import ShadowConvicted, SubjectSnapshot, VerdictChanged
 from cluster.core.detect.phi import DETECTORS
-from cluster.core.effects import Effect, FromGossip, Met, Order, ReplicaInput, Report, Retune
+from cluster.core.effects import Effect, EmitEvent, FromGossip, NodesDiscovered, OperatorCommand, ReplicaInput, Retune
 from cluster.core.gossip.messages import Digest
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.gossip.snapshot import EndpointSnapshot
-from cluster.core.raft.ready import Froze, Tick
+from cluster.core.raft.ready import ProcessResumed, Tick
 from cluster.core.types import Micros, NodeId, is_node_id
 
 if TYPE_CHECKING:
@@ -29,11 +29,11 @@ if TYPE_CHECKING:
     from cluster.core.replica import Replica
 
 # The number of gossip rounds between two full reports.
-SNAPSHOT_ROUNDS: Final = 10
+FULL_REPORT_INTERVAL_ROUNDS: Final = 10
 # The inputs that affect the failure detector's state for every peer: a resume after a pause, changed settings
 # and new nodes.
-_INPUTS_THAT_AFFECT_ALL_PEERS: Final = (Froze, Retune, Met)
-_GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_AFFECT_ALL_PEERS)
+_INPUTS_THAT_AFFECT_ALL_PEERS: Final = (ProcessResumed, Retune, NodesDiscovered)
+_GOSSIP_INPUTS: Final = (FromGossip, Tick, OperatorCommand, *_INPUTS_THAT_AFFECT_ALL_PEERS)
 
 
 class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -87,22 +87,22 @@ class GossipTracer:
         self._with_tombstones: dict[NodeId, EndpointSnapshot] = {}
         self._full_report_due_us: Micros | None = None
 
-    def is_snapshot_due(self, now: Micros) -> bool:
+    def is_full_report_due(self, now: Micros) -> bool:
         """Return whether the next turn must produce a full report."""
         return self._full_report_due_us is None or now >= self._full_report_due_us
 
     def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
         """Return the reports of the turn that the node has just taken, at time `now` on its own clock."""
         gossip = self._replica.gossip
-        is_complete = self.is_snapshot_due(now)
+        is_complete = self.is_full_report_due(now)
         # A Raft message can change the version, by starting or ending a leader term.
         own_version = gossip.version_of(gossip.node)
         if not is_complete and type(input) not in _GOSSIP_INPUTS and own_version == self._own_version:
             return []
         self._own_version = own_version
         if is_complete:
-            self._full_report_due_us = now + SNAPSHOT_ROUNDS * gossip.policy.interval_us
-        events = [effect.event for effect in effects if type(effect) is Report]
+            self._full_report_due_us = now + FULL_REPORT_INTERVAL_ROUNDS * gossip.policy.interval_us
+        events = [effect.event for effect in effects if type(effect) is EmitEvent]
         reports: list[GossipTraceReport] = [
             event for event in events if isinstance(event, VerdictChanged | RumourReceived)
         ]
@@ -157,7 +157,7 @@ def is_plausible(report: GossipTraceReport) -> bool:
             return all(map(is_node_id, report.arrivals)) and all(map(_is_plausible_subject, report.subjects))
         case VerdictChanged():
             return is_node_id(report.subject) and report.detector in DETECTORS
-    return is_node_id(report.origin) and is_node_id(report.teller)
+    return is_node_id(report.origin) and is_node_id(report.sender)
 
 
 def _is_plausible_subject(snapshot: SubjectSnapshot) -> bool:

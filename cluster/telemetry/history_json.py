@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.telemetry.history_line import RESET, HistoryLine
+from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
 
 _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 
@@ -28,7 +28,7 @@ def to_json_record(line: HistoryLine) -> dict[str, Any]:
     return {
         "time": line.at_us * 1_000,
         "type": line.kind,
-        "process": _NEMESIS if line.f == RESET else line.process,
+        "process": _NEMESIS if line.f == RESET_OPERATION else line.process,
         "f": line.f,
         "key": line.key,
         "value": value,

@@ -10,10 +10,10 @@ from cluster.core.types import Micros
 NOT_SWAPPED = "not swapped"
 
 # Keys with this prefix have one writer, and are checked for lost writes instead of linearizability.
-SLOT_PREFIX = "slot/"
+SINGLE_WRITER_KEY_PREFIX = "slot/"
 
 # The `f` of the history line that records an operator's `reset` of the cluster.
-RESET = "reset"
+RESET_OPERATION = "reset"
 
 
 class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):

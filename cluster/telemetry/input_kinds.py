@@ -6,7 +6,15 @@ from typing import Final
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, Met, Order, ReplicaInput, Retune
+from cluster.core.effects import (
+    ClientBatch,
+    FromClient,
+    FromGossip,
+    NodesDiscovered,
+    OperatorCommand,
+    ReplicaInput,
+    Retune,
+)
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -18,7 +26,7 @@ from cluster.core.raft.messages import (
     RequestVoteResponse,
     TimeoutNow,
 )
-from cluster.core.raft.ready import Froze, Persisted, Tick
+from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 
 # Message names from the Raft paper and etcd. A heartbeat is an AppendEntries without entries.
 REQUEST_VOTE = "RequestVote"
@@ -69,15 +77,15 @@ DISK = "disk"  # a disk write completed
 
 REQUEST = "request"  # a client request
 
-ORDER = "order"  # an operator command
+COMMAND = "order"  # an operator command
 
-WAKE = "wake"  # the process resumed after a pause
+RESUMED = "wake"  # the process resumed after a pause
 
-NODES = "nodes"
+NODES_JOINED = "nodes"
 
 TUNE = "tune"  # the settings changed
 
-RECORD = "record"  # on a node that was already running
+TRACE_STARTED = "record"  # on a node that was already running
 
 # Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
 _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
@@ -97,10 +105,10 @@ _INPUT_KINDS_BY_TYPE: dict[type, str] = {
     Tick: TIMER,
     Persisted: DISK,
     FromClient: REQUEST,
-    FromClients: REQUEST,
-    Order: ORDER,
-    Froze: WAKE,
-    Met: NODES,
+    ClientBatch: REQUEST,
+    OperatorCommand: COMMAND,
+    ProcessResumed: RESUMED,
+    NodesDiscovered: NODES_JOINED,
     Retune: TUNE,
     FromGossip: GOSSIP,
 }

@@ -23,7 +23,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from cluster.commands.verbs import verb_at
+from cluster.commands.verbs import find_leading_verb
 from cluster.core.raft.ready import RaftEvent, RoleChanged, VoteDecided
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -43,9 +43,9 @@ def upgrade_event(event: e.Event) -> e.Event:
 def upgrade_report(report: RaftEvent) -> RaftEvent:
     """Return a Raft event from a debugger trace with the structured fields that its release did not record."""
     if isinstance(report, RoleChanged) and report.cause is None:
-        return replace(report, cause=_parse_role_reason(report.why, report.role, report.term))
+        return replace(report, cause=_parse_role_reason(report.cause_text, report.role, report.term))
     if isinstance(report, VoteDecided) and report.cause is None:
-        return replace(report, cause=_parse_vote_reason(report.reason))
+        return replace(report, cause=_parse_vote_reason(report.cause_text))
     return report
 
 
@@ -187,7 +187,7 @@ _READ_VALUE: Final = re.compile(rf"\S+ = (.*) \({_NODE}, revision {_NUMBER}\)", 
 def _upgrade_command(event: e.CommandDone) -> e.CommandDone:
     if event.outcome is not None:
         return event
-    verb = verb_at(event.text)
+    verb = find_leading_verb(event.text)
     name = verb.verb if verb is not None else ""
     read = _READ_VALUE.fullmatch(event.answer) if name == "get" and event.ok else None
     fault = _STARTED_FAULT.match(event.answer) if name != "get" and event.ok else None

@@ -28,11 +28,11 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
     epoch: int
     pid: int
     term: int
-    recovered: int = msgspec.field(name="recovered")
+    last_index: int = msgspec.field(name="recovered")
     last_term: int = 0
-    committed: int = msgspec.field(default=0, name="committed")
-    committed_term: int = msgspec.field(default=0, name="committed_term")
-    group: Membership | None = msgspec.field(default=None, name="group")
+    commit_index: int = msgspec.field(default=0, name="committed")
+    commit_term: int = msgspec.field(default=0, name="committed_term")
+    membership: Membership | None = msgspec.field(default=None, name="group")
 
 
 class PeerProgress(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -45,7 +45,7 @@ class PeerProgress(msgspec.Struct, frozen=True, array_like=True, gc=False):
     ack_age_us: Micros  # since the follower's last response
 
 
-class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class PeerStatus(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One node's failure detector and gossip state for a peer.
 
     Attributes:
@@ -94,7 +94,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     proposals_waiting: int
     disk_busy_us: Micros  # age of the oldest write not yet durable; 0 when idle
     fsync_us: Micros  # the median of recent fsync durations
-    beliefs: tuple[Belief, ...] = msgspec.field(name="beliefs")  # one per peer
+    peer_statuses: tuple[PeerStatus, ...] = msgspec.field(name="beliefs")  # one per peer
     gossip_rounds: int
     membership_digest: int  # a checksum of the set of nodes that this node considers alive
     sent: int
@@ -142,7 +142,7 @@ class MembershipReported(msgspec.Struct, frozen=True, array_like=True, tag="grou
     index: int
     term: int
     membership: Membership
-    committed: bool = msgspec.field(name="committed")
+    is_committed: bool = msgspec.field(name="committed")
 
 
 class SnapshotSaved(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
@@ -175,7 +175,7 @@ class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
 
     node: NodeId
     at_us: Micros
-    since_us: Micros = msgspec.field(name="since_us")
+    duration_us: Micros = msgspec.field(name="since_us")
 
 
 class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
@@ -203,7 +203,7 @@ class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdic
     node: NodeId
     at_us: Micros
     subject: NodeId
-    convicted: bool = msgspec.field(name="convicted")
+    is_suspected: bool = msgspec.field(name="convicted")
     phi_tenths: int
     detector: str
     silence_us: Micros

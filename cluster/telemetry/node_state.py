@@ -56,12 +56,12 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         log=tuple(events.TermRun(first, term) for first, term in raft.term_runs(TERM_RUNS_MAX)) if raft else (),
         progress=tuple(events.PeerProgress(*peer) for peer in raft.progress(now)) if raft and is_leader else (),
         quorum_age_us=raft.quorum_age_us(now) if raft else -1,
-        election_in_us=raft.election_in_us(now) if raft else -1,
+        election_in_us=raft.time_until_election_us(now) if raft else -1,
         reads_waiting=replica.reads_waiting,
         proposals_waiting=replica.proposals_waiting,
         disk_busy_us=metrics.disk_busy_us,
         fsync_us=metrics.fsync_us,
-        beliefs=beliefs,
+        peer_statuses=beliefs,
         gossip_rounds=replica.gossip.rounds,
         membership_digest=_membership_digest(replica.node, beliefs),
         sent=metrics.sent,
@@ -77,11 +77,11 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
     )
 
 
-def _build_beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
+def _build_beliefs(replica: Replica, now: Micros) -> tuple[events.PeerStatus, ...]:
     """Return the node's failure detector and gossip state for each peer."""
     gossip = replica.gossip
     return tuple(
-        events.Belief(
+        events.PeerStatus(
             assessment.subject,
             assessment.phi_tenths,
             assessment.alive,
@@ -94,7 +94,7 @@ def _build_beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
     )
 
 
-def _membership_digest(node: NodeId, beliefs: tuple[events.Belief, ...]) -> int:
+def _membership_digest(node: NodeId, beliefs: tuple[events.PeerStatus, ...]) -> int:
     """Return a checksum of the nodes that `node` considers alive, including itself."""
     live = sorted_by_number([node, *(belief.node for belief in beliefs if belief.alive)])
     return zlib.crc32(",".join(live).encode())

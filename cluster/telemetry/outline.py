@@ -74,11 +74,11 @@ class SearchMatches(msgspec.Struct, frozen=True):
     is_complete: bool = False
 
 
-class Position(msgspec.Struct, frozen=True):
+class PlaybackProgress(msgspec.Struct, frozen=True):
     """The playback position in a recording, with its 1-based chapter number and any search matches."""
 
     at_us: Micros
     length_us: Micros
     chapter: int
     outline: Outline
-    hits: SearchMatches | None = None
+    matches: SearchMatches | None = None

@@ -17,11 +17,11 @@ from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.server_report import build_server_fields
-from cluster.telemetry.traffic import FAILED
+from cluster.telemetry.traffic import PHASE_FAILED
 from cluster.telemetry.view import ClusterView
 
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
-# The fields that are copied from the report of a built-in lab (`Reporter.document`).
+# The fields that are copied from the report of a built-in lab (`Reporter.build_report`).
 _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
@@ -40,13 +40,13 @@ def derive_own_verdict(
         environment_error: A description of an environment failure, or "".
     """
     traffic = view.traffic
-    if traffic.phase == FAILED:
+    if traffic.phase == PHASE_FAILED:
         return RunVerdict(ExitCode.USAGE if traffic.is_usage_error else ExitCode.ENVIRONMENT, traffic.failure)
     if is_interactive:
         line_results = [line for line in line_results if line.overall.outcome not in _UNFINISHED]
     unknown = ""
-    if traffic.result is not None and traffic.result.vacuous:
-        unknown = f"vacuous run: {traffic.result.vacuous}"
+    if traffic.result is not None and traffic.result.vacuous_reason:
+        unknown = f"vacuous run: {traffic.result.vacuous_reason}"
     elif traffic.result is not None:
         undecided = (check for check in view.checks.values() if check.state == "unknown")
         unknown = next((f"{display_check(check.check_name)} is unknown: {check.evidence}" for check in undecided), "")
@@ -64,7 +64,7 @@ def derive_own_verdict(
 
 def verdict_name(view: ClusterView, exit_code: int) -> str:
     """Return the report's name for a verdict's exit code: "pass", "violation", "vacuous", "unknown" or "error"."""
-    if exit_code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
+    if exit_code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous_reason:
         return "vacuous"
     return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
@@ -74,7 +74,7 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
     view = reporter.view
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"
-    shared = reporter.document()
+    shared = reporter.build_report()
     traffic = view.traffic
     counts = traffic.counts
     result = traffic.result
@@ -92,10 +92,10 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
         "log_dir": lab.log_dir,
         "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
         "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
-        "messages": {"total": counts.messages, "server": counts.server_messages, "dropped": counts.dropped},
+        "messages": {"total": counts.messages, "server": counts.non_client_messages, "dropped": counts.dropped},
         "metrics": dict(result.metrics) if result else {},
         "checks": {
-            name: {"state": check.state, "evidence": check.evidence, "checked": check.checked}
+            name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
             for name, check in view.checks.items()
         },
         "witness": list(result.witness) if result else [],
@@ -106,6 +106,6 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
         "notes": list(result.notes) if result else [],
         "verdict": verdict_name(view, exit_code),
         "reason": verdict.reason,
-        "vacuous": result.vacuous if result else "",
+        "vacuous": result.vacuous_reason if result else "",
         "exit_code": exit_code,
     }

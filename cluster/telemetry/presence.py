@@ -17,7 +17,7 @@ def apply_client_change(view: ClusterView, event: e.AttachmentChanged) -> Cluste
     clients, operators = (
         tuple(client for client in names if client != event.client_name) for names in (view.clients, view.operators)
     )
-    if event.joined:
+    if event.is_attached:
         clients = (*clients, event.client_name)[-CLIENTS_MAX:]
         operators = operators if event.observer else (*operators, event.client_name)[-CLIENTS_MAX:]
     return replace(view, clients=clients, operators=operators)

@@ -41,7 +41,7 @@ class QuorumStatus(msgspec.Struct, frozen=True):
     """
 
     status: str
-    voter_count: int
+    usable_voter_count: int
     leader: NodeId = ""
     reason: str = ""
 
@@ -138,19 +138,19 @@ def current_leader(view: ClusterView) -> NodeState | None:
     return max(leading, key=lambda state: state.term, default=None)
 
 
-def leader_of_side(view: ClusterView, side: int) -> NodeState | None:
+def leader_of_side(view: ClusterView, side_index: int) -> NodeState | None:
     """Return the last state of the highest-term leader on one side, even if another side has a newer leader."""
     leading = [
         node.state
         for node in view.nodes.values()
-        if node.side == side and node.state is not None and node.state.role == "leader" and node.process != "down"
+        if node.side == side_index and node.state is not None and node.state.role == "leader" and node.process != "down"
     ]
     return max(leading, key=lambda state: state.term, default=None)
 
 
 def blocked_links(view: ClusterView) -> dict[Pair, int]:
     """Map each blocked `(source, target)` link to the ID of its fault."""
-    return {(link.source, link.target): link.lease for link in view.plan.links if link.cut}
+    return {(link.source, link.target): link.fault_id for link in view.plan.links if link.cut}
 
 
 def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) -> list[NodeId]:

@@ -26,7 +26,7 @@ from cluster.core.raft.ready import (
     StorageStalled,
     Truncated,
     VoteDecided,
-    VoteHeard,
+    VoteResponseReceived,
 )
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry import events
@@ -44,11 +44,11 @@ def _to_tenths(phi: float) -> int:
 
 
 def _convert_role_change(node: NodeId, at_us: Micros, e: RoleChanged) -> events.NodeEvent:
-    return events.RoleReported(node, at_us, e.role.value, e.term, e.leader, e.why, e.cause)
+    return events.RoleReported(node, at_us, e.role.value, e.term, e.leader, e.cause_text, e.cause)
 
 
 def _convert_vote(node: NodeId, at_us: Micros, e: VoteDecided) -> events.NodeEvent:
-    return events.VoteReported(node, at_us, e.candidate, e.term, e.pre, e.granted, e.reason, e.cause)
+    return events.VoteReported(node, at_us, e.candidate, e.term, e.is_pre_vote, e.granted, e.cause_text, e.cause)
 
 
 def _convert_truncation(node: NodeId, at_us: Micros, e: Truncated) -> events.NodeEvent:
@@ -68,7 +68,7 @@ def _convert_membership_change(node: NodeId, at_us: Micros, e: MembershipChanged
 
 
 def _convert_storage_stall(node: NodeId, at_us: Micros, e: StorageStalled) -> events.NodeEvent:
-    return events.DiskStalled(node, at_us, e.since_us)
+    return events.DiskStalled(node, at_us, e.pending_for_us)
 
 
 def _convert_suspicion(node: NodeId, at_us: Micros, e: VerdictChanged) -> events.NodeEvent:
@@ -82,7 +82,7 @@ def _convert_shadow_suspicion(node: NodeId, at_us: Micros, e: ShadowConvicted) -
 
 
 def _convert_rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
-    return events.RumourLearned(node, at_us, e.key, e.origin, e.version, e.teller, e.text)
+    return events.RumourLearned(node, at_us, e.key, e.origin, e.version, e.sender, e.text)
 
 
 def _convert_applied_digest(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
@@ -94,14 +94,14 @@ def _convert_leader_commit(node: NodeId, at_us: Micros, e: LeaderCommitted) -> e
     return events.LeaderCommit(node, at_us, e.index, e.term)
 
 
-def _ignore_vote_heard(node: NodeId, at_us: Micros, e: VoteHeard) -> None:
+def _ignore_vote_heard(node: NodeId, at_us: Micros, e: VoteResponseReceived) -> None:
     """Report nothing when a candidate receives a vote response, because the voter has already reported its vote."""
 
 
 _CONVERTERS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = {
     RoleChanged: _convert_role_change,
     VoteDecided: _convert_vote,
-    VoteHeard: _ignore_vote_heard,
+    VoteResponseReceived: _ignore_vote_heard,
     Truncated: _convert_truncation,
     SnapshotTaken: _convert_snapshot_taken,
     MembershipChanged: _convert_membership_change,

@@ -119,11 +119,11 @@ class Reporter:
                 self._record_fault(event)
             case e.FaultEnded() if event.id in self._faults:
                 self._faults[event.id].ended_us = event.at_us
-            case e.SuspicionChanged(convicted=True):
+            case e.SuspicionChanged(is_suspected=True):
                 self._suspicions.append(self._suspicion_entry(event))
-                self._false_suspicions += self.view.verdicts[-1].truth is SuspicionOutcome.FALSE_POSITIVE
+                self._false_suspicions += self.view.verdicts[-1].outcome is SuspicionOutcome.FALSE_POSITIVE
                 self._tunings.record_suspicion(self.view.verdicts[-1])
-            case e.AckedCounted():
+            case e.AckedWritesVerified():
                 self._acked_lost_max = max(self._acked_lost_max, event.lost)
                 self.violated |= event.lost > 0
             case e.UnexpectedExit():
@@ -231,11 +231,11 @@ class Reporter:
             "subject": event.subject,
             "at_ms": self._ms_since_opening(event.at_us),
             "phi": event.phi_tenths / 10,
-            "truth": classified.truth.value,
+            "truth": classified.outcome.value,
             "late_ms": round(classified.detection_us / 1000, 1),
         }
 
-    def document(self) -> dict[str, Any]:
+    def build_report(self) -> dict[str, Any]:
         """Return the report as JSON-compatible data."""
         view = self.view
         lab = self.view.lab
@@ -345,7 +345,7 @@ class Reporter:
     def _invariants_section(self) -> dict[str, Any]:
         checks = {name: check for name, check in self.view.checks.items() if name not in _CHECKS_WITH_OWN_KEY}
         return {
-            "checked": sum(check.checked for check in checks.values()),
+            "checked": sum(check.checked_count for check in checks.values()),
             "states": {name: check.state for name, check in sorted(checks.items())},
             "violations": self._violations.items,
         }

@@ -34,7 +34,7 @@ def _sum_counters(view: ClusterView) -> Totals:
 
 def _build_sample(view: ClusterView, old_totals: Totals, new_totals: Totals, now_us: int, interval_s: float) -> Sample:
     live = [n.state for n in view.nodes.values() if n.process == "up" and n.state is not None]
-    phi_values = [belief.phi_tenths for state in live for belief in state.beliefs]
+    phi_values = [belief.phi_tenths for state in live for belief in state.peer_statuses]
     return Sample(
         at_us=now_us,
         ops_per_s=max(0, new_totals.ops - old_totals.ops) / interval_s,

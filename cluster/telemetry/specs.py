@@ -20,7 +20,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     node: NodeId
     epoch: int  # the start number: incremented for each process started for this node
     # Every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip).
-    members: dict[NodeId, int] = msgspec.field(name="members")
+    ports: dict[NodeId, int] = msgspec.field(name="members")
     voters: tuple[NodeId, ...]
     policy: Policy
     secret: bytes
@@ -31,15 +31,15 @@ class NodeSpec(msgspec.Struct, frozen=True):
     plan: FaultPlan = FaultPlan()  # faults already in force when the process starts
     niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
     clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
-    turns: bool = msgspec.field(default=False, name="turns")  # record the debugger's trace from startup
+    tracing: bool = msgspec.field(default=False, name="turns")  # record the debugger's trace from startup
     reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):
     """The configuration of a workload client. `rate` is its operations per second; at 0 it waits for `SetRate`."""
 
-    client: str = msgspec.field(name="client")  # "c1"…
-    members: dict[NodeId, int] = msgspec.field(name="members")
+    name: str = msgspec.field(name="client")  # "c1"…
+    ports: dict[NodeId, int] = msgspec.field(name="members")
     voters: tuple[NodeId, ...]
     secret: bytes
     control_path: str
@@ -49,7 +49,7 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
     # Incremented when the `reset` command restarts the client, so that the client reuses no written value and no
     # `HistoryLine.process` number.
     incarnation: int = 0
-    clients: int = msgspec.field(default=4, name="clients")  # the number of clients that share the load
+    client_count: int = msgspec.field(default=4, name="clients")  # the number of clients that share the load
     policy: ClientPolicy = ClientPolicy()
     clock_path: str = ""  # as in `NodeSpec`
 
@@ -58,7 +58,7 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
 SEED_MAX = 2**32 - 1
 
 
-class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
+class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The options of `faultline own`, which tests a user's program or real servers. See `docs/own.md`."""
 
     command: tuple[bytes, ...]  # the program and its arguments, in the file system's encoding
@@ -66,7 +66,7 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
     log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
     # The run's length in lab time; 0: run until the `finish` command.
-    for_us: Micros = msgspec.field(default=0, name="for_us")
+    duration_us: Micros = msgspec.field(default=0, name="for_us")
     latency_us: Micros = 0
     latency_distribution: str = "constant"
     topology: str = "grid"
@@ -90,7 +90,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     nodes: int = 5  # 0: the number of nodes in an existing data directory, or 5 for a new one
     voters: int = 0  # 0: min(nodes, 5)
     # Node names, from an existing data directory.
-    members: tuple[NodeId, ...] = msgspec.field(default=(), name="members")
+    node_names: tuple[NodeId, ...] = msgspec.field(default=(), name="members")
     # From an existing data directory.
     initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
     seed: int | None = None  # None: random; 0 is a valid seed
@@ -108,23 +108,23 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
     preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")  # imported before forking
     # Record the debugger's trace from startup, as the command `messages on` does.
-    turns: bool = msgspec.field(default=False, name="turns")
+    tracing: bool = msgspec.field(default=False, name="turns")
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
     tuning: tuple[tuple[str, str], ...] = ()  # the (parameter, value) pairs of `--set`, applied after the profile
     # Run a user's nodes, named in `node_names`, instead of the built-in ones.
-    own: OwnSpec | None = msgspec.field(default=None, name="own")
+    user_nodes: UserNodeOptions | None = msgspec.field(default=None, name="own")
 
 
-class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
+class StartupSucceeded(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
     """The supervisor's only output on a successful start. The UI process attaches to the lab at `run_dir`."""
 
     run_dir: str
     pid: int
 
 
-class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
+class StartupFailed(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
     """The supervisor's output when the user's configuration or the environment prevents the start."""
 
     reason: str = msgspec.field(name="why")
-    usage: bool = msgspec.field(name="usage")
+    is_usage_error: bool = msgspec.field(name="usage")

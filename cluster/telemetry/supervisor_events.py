@@ -14,7 +14,7 @@ from cluster.faults.plan import FaultPlan
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit
 from cluster.telemetry.servers import ServerInfo
-from cluster.telemetry.traffic import BUILT_IN
+from cluster.telemetry.traffic import KIND_BUILT_IN
 from cluster.telemetry.violations import ViolationDetail
 
 
@@ -39,10 +39,10 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     version: str
     injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # each is the policy field that enables the bug
     # From the previous lab that used this data directory.
-    committed: int = msgspec.field(default=0, name="committed")
-    committed_term: int = msgspec.field(default=0, name="committed_term")
+    previous_commit_index: int = msgspec.field(default=0, name="committed")
+    previous_commit_term: int = msgspec.field(default=0, name="committed_term")
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
-    kind: str = BUILT_IN  # or `traffic.KIND_USER_NODES`
+    kind: str = KIND_BUILT_IN  # or `traffic.KIND_USER_NODES`
     # The remaining fields apply only to user-supplied nodes.
     workload: str = ""  # such as "lin-kv"; "" if servers run without one
     program: str = ""  # for display: the nodes' command line, or the path of the file that describes the servers
@@ -126,7 +126,7 @@ class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
     residue: str
 
 
-class PlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
+class FaultPlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
     """The active link, clock and disk faults, and the sides of the partition (one side if there is none)."""
 
     at_us: Micros
@@ -178,11 +178,11 @@ class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"
 
     at_us: Micros
     client_name: str = msgspec.field(name="seat")
-    joined: bool = msgspec.field(name="joined")
+    is_attached: bool = msgspec.field(name="joined")
     observer: bool
 
 
-class LabKept(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
+class KeepRunningEnabled(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
     """From now on, the lab keeps running after the last client that may send commands detaches."""
 
     at_us: Micros
@@ -215,11 +215,11 @@ class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="ligh
     check_name: str = msgspec.field(name="light")
     state: str
     evidence: str
-    checked: int = msgspec.field(name="checked")
+    checked_count: int = msgspec.field(name="checked")
     detail: ViolationDetail | None = None  # set if the state is "violated"
 
 
-class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
+class AckedWritesVerified(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
     """The result of checking, after the faults were healed, that no acknowledged write was lost."""
 
     at_us: Micros
@@ -240,10 +240,10 @@ class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
 
     at_us: Micros
     frozen: bool
-    until: str = msgspec.field(default="", name="until")
+    freeze_condition: str = msgspec.field(default="", name="until")
 
 
-class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
+class SupervisorTick(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
     """A periodic event from the supervisor that advances the displayed clock. `cpu_us` is its total CPU time."""
 
     at_us: Micros
@@ -258,22 +258,22 @@ class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):
     reason: str = msgspec.field(name="why")
 
 
-TruthEvent = (
+SupervisorEvent = (
     LabOpened
     | NodeAdded
     | ProcessChanged
     | UnexpectedExit
     | FaultBegan
     | FaultEnded
-    | PlanChanged
+    | FaultPlanChanged
     | TuningChanged
     | CommandDone
     | AttachmentChanged
-    | LabKept
+    | KeepRunningEnabled
     | OpsCounted
     | CheckStatusChanged
-    | AckedCounted
+    | AckedWritesVerified
     | FreezeChanged
-    | Heartbeat
+    | SupervisorTick
     | LabClosed
 )

@@ -9,27 +9,27 @@ from __future__ import annotations
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, SuspicionOutcome, VerdictView
+from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOutcome
 
 
-def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> VerdictView:
+def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> ClassifiedSuspicion:
     """Compare the start of a suspicion with the ground truth in `view`. The end of a suspicion is always `CLEARED`."""
     detection_us = 0
-    if not event.convicted:
+    if not event.is_suspected:
         outcome = SuspicionOutcome.CLEARED
     elif (failed_us := _failing_since(view, event.subject, event.node)) is None:
         outcome = SuspicionOutcome.FALSE_POSITIVE
     else:
         outcome = SuspicionOutcome.CORRECT
         detection_us = _lab_duration_us(view, failed_us, event.at_us)
-    return VerdictView(
+    return ClassifiedSuspicion(
         at_us=event.at_us,
         observer=event.node,
         subject=event.subject,
-        convicted=event.convicted,
+        is_suspected=event.is_suspected,
         phi_tenths=event.phi_tenths,
         detector=event.detector,
-        truth=outcome,
+        outcome=outcome,
         detection_us=detection_us,
     )
 
@@ -60,10 +60,10 @@ def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> 
     # `blamed` holds the IDs of the responsible faults.
     if nodes[subject].side != nodes[observer].side:
         # Halving 50 nodes blocks 1,250 links and causes as many suspicions, so stop at the first link of each fault.
-        blamed = {number for number in view.faults if any(link.cut and link.lease == number for link in links)}
+        blamed = {number for number in view.faults if any(link.cut and link.fault_id == number for link in links)}
     else:
-        out = {link.target: link.lease for link in links if link.cut and link.source == subject}
-        into = {link.source: link.lease for link in links if link.cut and link.target == observer}
+        out = {link.target: link.fault_id for link in links if link.cut and link.source == subject}
+        into = {link.source: link.fault_id for link in links if link.cut and link.target == observer}
         others = len(nodes) - 1
         if len(out.keys() & nodes.keys()) < others and len(into.keys() & nodes.keys()) < others:
             return None

@@ -16,23 +16,23 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 
 # The values of `LabOpened.kind`.
-BUILT_IN: Final = "built-in"
-OWN: Final = "own"
+KIND_BUILT_IN: Final = "built-in"
+KIND_USER_NODES: Final = "own"
 
-CLIENTS: Final = "clients"  # all clients together, as one end of a link
+ALL_CLIENTS: Final = "clients"  # all clients together, as one end of a link
 
 # The phases of a run, in order. A run that cannot start or continue is `PHASE_FAILED`.
-STARTING: Final = "starting"  # waiting for every node to initialize
-RUNNING: Final = "running"
-FINISHING: Final = "finishing"  # faults are healed; final reads and checks are in progress
-FINISHED: Final = "finished"
-FAILED: Final = "failed"
+PHASE_STARTING: Final = "starting"  # waiting for every node to initialize
+PHASE_RUNNING: Final = "running"
+PHASE_FINISHING: Final = "finishing"  # faults are healed; final reads and checks are in progress
+PHASE_FINISHED: Final = "finished"
+PHASE_FAILED: Final = "failed"
 
 # The states of a message.
-IN_FLIGHT: Final = "in-flight"
-HELD: Final = "held"  # withheld by a `hold` command until an operator releases it
-DELIVERED: Final = "delivered"
-DROPPED: Final = "dropped"
+MESSAGE_IN_FLIGHT: Final = "in-flight"
+MESSAGE_HELD: Final = "held"  # withheld by a `hold` command until an operator releases it
+MESSAGE_DELIVERED: Final = "delivered"
+MESSAGE_DROPPED: Final = "dropped"
 
 BODY_CHARS_MAX: Final = 512
 MESSAGES_MAX: Final = 2_000
@@ -169,7 +169,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     links: tuple[LinkTraffic, ...] = ()
     types: tuple[TypeTraffic, ...] = ()
     messages: int = 0
-    server_messages: int = msgspec.field(default=0, name="server_messages")
+    non_client_messages: int = msgspec.field(default=0, name="server_messages")
     node_messages: int = 0
     dropped: int = 0
     late: int = 0
@@ -220,7 +220,7 @@ class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
     is_usage_error: bool = False
 
 
-class Intervened(msgspec.Struct, frozen=True, array_like=True, tag="manual"):
+class MessagesManipulated(msgspec.Struct, frozen=True, array_like=True, tag="manual"):
     """An operator or script manipulated messages with the command `text`."""
 
     at_us: Micros
@@ -252,7 +252,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     """
 
     at_us: Micros
-    vacuous: str = msgspec.field(default="", name="vacuous")
+    vacuous_reason: str = msgspec.field(default="", name="vacuous")
     witness: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     metrics: dict[str, float] = {}
@@ -264,7 +264,7 @@ TrafficEvent = (
     | StderrLogged
     | StdinWritten
     | PhaseChanged
-    | Intervened
+    | MessagesManipulated
     | InterceptionChanged
     | RunChecked
 )

@@ -7,18 +7,18 @@ from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.traffic import (
-    FAILED,
-    HELD,
     HELD_MAX,
     INTERVENTIONS_MAX,
+    MESSAGE_HELD,
     MESSAGES_MAX,
-    RUNNING,
-    STARTING,
+    PHASE_FAILED,
+    PHASE_RUNNING,
+    PHASE_STARTING,
     STDERR_LINES_MAX,
     InterceptionChanged,
-    Intervened,
     MessageRecord,
     MessagesLogged,
+    MessagesManipulated,
     PhaseChanged,
     RunChecked,
     StderrLine,
@@ -40,7 +40,7 @@ class TrafficView(msgspec.Struct, frozen=True):
         is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
     """
 
-    phase: str = STARTING
+    phase: str = PHASE_STARTING
     failure: str = ""
     started_us: Micros = 0
     counts: TrafficCounted = TrafficCounted(0)
@@ -49,7 +49,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     messages_skipped: int = 0
     stderr: dict[NodeId, tuple[StderrLine, ...]] = {}
     stderr_skipped: int = 0
-    interventions: tuple[Intervened, ...] = ()
+    interventions: tuple[MessagesManipulated, ...] = ()
     interception: InterceptionChanged = InterceptionChanged(0)
     result: RunChecked | None = None
     is_usage_error: bool = False
@@ -66,7 +66,7 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return _with_stderr(traffic, event)
         case PhaseChanged():
             return _with_phase(traffic, event)
-        case Intervened():
+        case MessagesManipulated():
             return replace(traffic, interventions=(*traffic.interventions, event)[-INTERVENTIONS_MAX:])
         case InterceptionChanged():
             return replace(traffic, interception=event)
@@ -77,9 +77,9 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
 
 
 def _with_phase(traffic: TrafficView, event: PhaseChanged) -> TrafficView:
-    if event.phase == RUNNING:
-        return replace(traffic, phase=RUNNING, started_us=event.at_us)
-    failure = event.detail if event.phase == FAILED else ""
+    if event.phase == PHASE_RUNNING:
+        return replace(traffic, phase=PHASE_RUNNING, started_us=event.at_us)
+    failure = event.detail if event.phase == PHASE_FAILED else ""
     return replace(traffic, phase=event.phase, failure=failure, is_usage_error=event.is_usage_error)
 
 
@@ -88,7 +88,7 @@ def _with_messages(traffic: TrafficView, event: MessagesLogged) -> TrafficView:
     held = dict(traffic.held)
     for record in event.records:
         messages[record.id] = record
-        if record.state != HELD:
+        if record.state != MESSAGE_HELD:
             held.pop(record.id, None)
         elif len(held) < HELD_MAX or record.id in held:
             held[record.id] = record

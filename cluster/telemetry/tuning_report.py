@@ -14,7 +14,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.capped_list import CappedList
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, SuspicionOutcome, TuningPeriod, VerdictView
+from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOutcome, TuningPeriod
 
 PERIODS_REPORTED_MAX = 200
 
@@ -50,13 +50,13 @@ class TuningReport:
             last.ended_lab_us = began_lab_us
         self.periods.append(_PeriodCounts(period, began_lab_us))
 
-    def record_suspicion(self, suspicion: VerdictView) -> None:
+    def record_suspicion(self, suspicion: ClassifiedSuspicion) -> None:
         """Count a suspicion, which `suspicion` classifies as false or correct, in the period in which it was raised."""
         # The suspicion may arrive here after the next period has started.
         counts = next((item for item in reversed(self.periods.items) if item.period.since_us <= suspicion.at_us), None)
         if counts is None or (counts.ended_us is not None and counts.ended_us <= suspicion.at_us):
             return  # in a period beyond the limit
-        if suspicion.truth == SuspicionOutcome.FALSE_POSITIVE:
+        if suspicion.outcome == SuspicionOutcome.FALSE_POSITIVE:
             counts.false_suspicions += 1
         else:
             counts.detections += 1
@@ -79,7 +79,7 @@ def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuni
     opened_us = view.lab.at_us if view.lab else 0
     ended_lab_us = lab_us(view, view.now_us) if counts.ended_us is None else counts.ended_lab_us
     duration_us = max(0, ended_lab_us - counts.began_lab_us)
-    changed = previous.changed_fields(tuning) if previous else ()
+    changed = previous.changed_parameters(tuning) if previous else ()
     return {
         "at_ms": _to_ms(counts.period.since_us - opened_us),
         "ended_ms": None if counts.ended_us is None else _to_ms(counts.ended_us - opened_us),

@@ -17,16 +17,25 @@ from typing import Any, Final
 import msgspec
 
 from cluster.core.detect.events import VerdictChanged
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
+from cluster.core.effects import (
+    ClientBatch,
+    FromClient,
+    FromGossip,
+    FromPeer,
+    NodesDiscovered,
+    OperatorCommand,
+    ReplicaInput,
+    Retune,
+)
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft import ready
 from cluster.core.raft.messages import RaftMessage
-from cluster.core.raft.ready import Froze, Persisted, Tick
+from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate, is_plausible
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.legacy import upgrade_report
 from cluster.telemetry.turns import FIELDS, TraceReport, Value
 
@@ -94,17 +103,17 @@ _INPUT_TYPES: Final[dict[str, type]] = {
     "Received": FromPeer,
     "FromGossip": FromGossip,
     "FromClient": FromClient,
-    "FromClients": FromClients,
+    "FromClients": ClientBatch,
     "Persisted": Persisted,
-    "Order": Order,
-    "Met": Met,
-    "Froze": Froze,
+    "Order": OperatorCommand,
+    "Met": NodesDiscovered,
+    "Froze": ProcessResumed,
     "Retune": Retune,
 }
 _RAFT_EVENT_TYPES: Final[dict[str, type]] = {
     "RoleChanged": ready.RoleChanged,
     "VoteDecided": ready.VoteDecided,
-    "VoteHeard": ready.VoteHeard,
+    "VoteHeard": ready.VoteResponseReceived,
     "Truncated": ready.Truncated,
     "StorageStalled": ready.StorageStalled,
     "SnapshotTaken": ready.SnapshotTaken,
@@ -166,7 +175,7 @@ def _decode_turn(packed: _EncodedTurn) -> TurnReport:
         raise ProtocolError(f"malformed step report: {len(packed.raft_state)} fields")
     step_input = (
         packed.input_type
-        if packed.input_type in (START, RECORD)
+        if packed.input_type in (START, TRACE_STARTED)
         else _INPUT_DECODERS[packed.input_type].decode(packed.input)
     )
     reports = tuple([upgrade_report(_RAFT_EVENT_DECODERS[kind].decode(raw)) for kind, raw in packed.raft_events])

@@ -155,7 +155,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     @property
     def role_change_reasons(self) -> str:
         """The node's reasons for changing its role or leader in this turn."""
-        return "; ".join([report.why for report in self.reports if isinstance(report, RoleChanged)])
+        return "; ".join([report.cause_text for report in self.reports if isinstance(report, RoleChanged)])
 
     @property
     def truncated_range(self) -> tuple[int, int] | None:
@@ -192,7 +192,7 @@ class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
     cause: GapCause
 
 
-Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
+TraceRecord = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
 def _is_scalar_or_sized(value: object) -> bool:

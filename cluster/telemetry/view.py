@@ -15,12 +15,12 @@ from functools import lru_cache
 
 import msgspec
 
-from cluster.commands.dialect import LAB, OWN_LAB, Dialect, server_dialect
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, server_dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import (
-    AckedCounted,
+    AckedWritesVerified,
     CheckStatusChanged,
     FaultBegan,
     LabOpened,
@@ -34,14 +34,14 @@ from cluster.telemetry.events import (
 )
 from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.servers import ServerInfo, nodes_by_target_name
-from cluster.telemetry.traffic import OWN
+from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.traffic_view import TrafficView
 
 SAMPLES_MAX = 240  # two minutes of samples
 SAMPLE_INTERVAL_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
 VOTES_MAX = 200
-VERDICTS_MAX = 200
+SUSPICIONS_MAX = 200
 RUMOURS_MAX = 8
 EXITS_MAX = 100
 # Higher than a real lab can reach. These limits protect against damaged recordings.
@@ -70,7 +70,7 @@ class NodeView(msgspec.Struct, frozen=True):
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
     # The node measures the length of a pause from the jump in its clock.
-    frozen_us: Micros = msgspec.field(default=0, name="frozen_us")
+    last_pause_us: Micros = msgspec.field(default=0, name="frozen_us")
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
     # The node's counts of dropped messages, by peer, when the current partition started.
@@ -115,7 +115,7 @@ class SuspicionOutcome(StrEnum):
     CLEARED = "cleared"  # the suspicion ended
 
 
-class VerdictView(msgspec.Struct, frozen=True):
+class ClassifiedSuspicion(msgspec.Struct, frozen=True):
     """The failure detector of the node `observer` started or stopped suspecting the peer `subject`.
 
     Attributes:
@@ -126,10 +126,10 @@ class VerdictView(msgspec.Struct, frozen=True):
     at_us: Micros
     observer: NodeId
     subject: NodeId
-    convicted: bool = msgspec.field(name="convicted")
+    is_suspected: bool = msgspec.field(name="convicted")
     phi_tenths: int
     detector: str
-    truth: SuspicionOutcome = msgspec.field(name="truth")
+    outcome: SuspicionOutcome = msgspec.field(name="truth")
     detection_us: Micros = msgspec.field(name="late_us")
 
 
@@ -256,10 +256,10 @@ class ClusterView(msgspec.Struct, frozen=True):
     exits: tuple[UnexpectedExit, ...] = ()
     leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
     votes: tuple[VoteReported, ...] = ()
-    verdicts: tuple[VerdictView, ...] = msgspec.field(default=(), name="verdicts")
+    verdicts: tuple[ClassifiedSuspicion, ...] = msgspec.field(default=(), name="verdicts")
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None  # the workload's latest totals and latency
-    acked: AckedCounted | None = None  # the latest verification of the acknowledged writes
+    acked: AckedWritesVerified | None = None  # the latest verification of the acknowledged writes
     # The latest status of each check, by name.
     checks: dict[str, CheckStatusChanged] = msgspec.field(default_factory=dict, name="lights")
     log: tuple[LogLine, ...] = ()
@@ -291,9 +291,9 @@ class ClusterView(msgspec.Struct, frozen=True):
     traffic: TrafficView = TrafficView()  # empty unless `has_user_nodes`
 
     @property
-    def is_own(self) -> bool:
+    def has_user_nodes(self) -> bool:
         """Whether the lab runs user-supplied nodes instead of the built-in ones."""
-        return self.lab is not None and self.lab.kind == OWN
+        return self.lab is not None and self.lab.kind == KIND_USER_NODES
 
     @property
     def servers(self) -> tuple[ServerInfo, ...]:
@@ -309,7 +309,7 @@ class ClusterView(msgspec.Struct, frozen=True):
         """The commands and targets that this kind of lab accepts, for the command parser."""
         if self.servers:
             return _build_server_dialect(self.servers)
-        return OWN_LAB if self.is_own else LAB
+        return USER_NODE_LAB if self.has_user_nodes else LAB
 
     @property
     def tuning(self) -> Tuning | None:

@@ -20,13 +20,13 @@ from cluster.core.kv.validation import validation_error
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.control import (
-    AckedCountResult,
-    CountAcked,
-    History,
+    AckedWritesResult,
+    HistoryBatch,
     MembersChanged,
-    RunOnce,
-    RunOnceResult,
+    OperationResult,
+    RunOperation,
     SetRate,
+    VerifyAckedWrites,
 )
 from cluster.telemetry.histories import completion_fields, describe_reply, first_process_number, invocation_value
 from cluster.telemetry.history_line import HistoryLine
@@ -53,15 +53,15 @@ class Client:
         self._spec = spec
         self._tasks = tasks
         rng = random.Random(spec.seed)
-        self._router = Router(spec.client, spec.members, spec.voters, spec.secret, rng)
+        self._router = Router(spec.name, spec.ports, spec.voters, spec.secret, rng)
         # Operator commands use separate connections, so that they do not wait behind a hanging operation.
-        self._operator_router = Router(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
+        self._operator_router = Router(f"{spec.name}.orders", spec.ports, spec.voters, spec.secret, rng)
         self._kv = KeyValueClient(self._router, spec.policy, spec.timeout_us)
         self._operator_client = KeyValueClient(self._operator_router, _OPERATOR_POLICY, spec.timeout_us)
-        self._chooser = OperationChooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
+        self._chooser = OperationChooser(spec.name, spec.incarnation, spec.secret, spec.client_count, rng)
         self._acknowledged = AcknowledgedWrites()
         self._pace = Pacer(spec.rate)
-        self._process = first_process_number(spec.client, spec.incarnation)
+        self._process = first_process_number(spec.name, spec.incarnation)
         self._link: SupervisorLink
 
     # ---- load generation --------------------------------------------------------------------------------------------
@@ -104,7 +104,7 @@ class Client:
             self._chooser.record_read(chosen.operation.key, reply.value)
 
     def _send_history_line(self, line: HistoryLine, latencies: tuple[Micros, ...] = ()) -> None:
-        self._link.send(History((line,), latencies))
+        self._link.send(HistoryBatch((line,), latencies))
 
     def _history_line(
         self,
@@ -125,12 +125,12 @@ class Client:
         match message:
             case SetRate(rate=rate):
                 self._pace.set(rate)
-            case MembersChanged(members=members, voters=voters):
+            case MembersChanged(ports=members, voters=voters):
                 self._router.update_members(members, voters)
                 self._operator_router.update_members(members, voters)
-            case CountAcked(request=request):
+            case VerifyAckedWrites(request=request):
                 self._tasks.create_task(self._count_acknowledged(request))
-            case RunOnce():
+            case RunOperation():
                 self._tasks.create_task(self._run_once(message))
 
     async def _count_acknowledged(self, request: int) -> None:
@@ -146,7 +146,7 @@ class Client:
             if reply.outcome == "ok":
                 count = acknowledged.compare(reply.items)
                 self._link.send(
-                    AckedCountResult(
+                    AckedWritesResult(
                         request,
                         acknowledged.total,
                         count.lost_slots,
@@ -157,17 +157,17 @@ class Client:
                 )
                 return
             await asyncio.sleep(_SCAN_RETRY_DELAY_S)
-        self._link.send(AckedCountResult(request, acknowledged.total, 0, (), complete=False))
+        self._link.send(AckedWritesResult(request, acknowledged.total, 0, (), complete=False))
 
-    async def _run_once(self, message: RunOnce) -> None:
+    async def _run_once(self, message: RunOperation) -> None:
         """Run an operator's `put` or `get`, and send the result to the supervisor."""
         operation = Put(message.key, message.value) if message.verb == "put" else Get(message.key, message.mode)
         if reason := validation_error(operation):
-            self._link.send(RunOnceResult(message.request, "fail", reason))
+            self._link.send(OperationResult(message.request, "fail", reason))
             return
         if isinstance(operation, Put):
             reply, node = await self._operator_client.write(operation, message.within_us)
         else:
             reply, node = await self._operator_client.read(operation, message.within_us)
         value = reply.value if isinstance(operation, Get) else None
-        self._link.send(RunOnceResult(message.request, reply.outcome, describe_reply(operation, reply, node), value))
+        self._link.send(OperationResult(message.request, reply.outcome, describe_reply(operation, reply, node), value))

@@ -15,9 +15,9 @@ from typing import cast
 from cluster.core.errors import ProtocolError
 from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL
-from cluster.telemetry.control import ControlMessage, CountAcked, Hello, MembersChanged, RunOnce, SetRate
+from cluster.telemetry.control import ControlMessage, Hello, MembersChanged, RunOperation, SetRate, VerifyAckedWrites
 
-MessageToClient = SetRate | CountAcked | RunOnce | MembersChanged
+MessageToClient = SetRate | VerifyAckedWrites | RunOperation | MembersChanged
 
 
 class SupervisorLink(asyncio.Protocol):

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.core.kv.ops import Cas, Get, Operation, Put
 from cluster.core.types import SECOND, Micros, Rng
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.hot_keys import GENERATION_S_MAX, hot_key
 
 HOT_KEY_COUNT = 5
@@ -83,7 +83,7 @@ class OperationChooser:
     @property
     def slot_prefix(self) -> str:
         """The prefix of the keys of this client's slots. It changes when the client's process restarts."""
-        return f"{SLOT_PREFIX}{self._run}/{self._client}.{self._incarnation}/"
+        return f"{SINGLE_WRITER_KEY_PREFIX}{self._run}/{self._client}.{self._incarnation}/"
 
     def _next_slot_write(self) -> ChosenOperation:
         slot = self._written % SLOTS_PER_CLIENT

@@ -36,6 +36,6 @@ async def _run_client(spec: WorkloadSpec) -> None:
     async with asyncio.TaskGroup() as tasks:
         client = Client(spec, tasks)
         _, link = await loop.create_unix_connection(
-            lambda: SupervisorLink(spec.client, client.handle_message, lambda: os._exit(0)), spec.control_path
+            lambda: SupervisorLink(spec.name, client.handle_message, lambda: os._exit(0)), spec.control_path
         )
         await client.run(link)

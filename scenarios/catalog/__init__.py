@@ -36,7 +36,7 @@ from scenarios.catalog.pack_scan import pack_directory as pack_directory
 from scenarios.catalog.pack_scan import register_pack as register_pack
 from scenarios.catalog.pack_scan import reserved_slug_error as reserved_slug_error
 from scenarios.catalog.pack_scan import scan_packs as scan_packs
-from scenarios.original_reports import IncidentSummary, load_report_rows
+from scenarios.original_reports import IncidentSummary, load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE as SPEC_FILE
 from scenarios.packs.discovery import incident_directory, looks_like_path
 from scenarios.packs.registry import REGISTRY, missing_directory_errors
@@ -56,39 +56,39 @@ class SpecScan(msgspec.Struct, frozen=True):
         packs, pack_errors: As in `PackScan`.
     """
 
-    specs: tuple[IncidentSpec, ...]
-    errors: dict[str, str]
+    builtin_specs: tuple[IncidentSpec, ...]
+    builtin_errors: dict[str, str]
     packs: tuple[CatalogEntry, ...] = ()
     pack_errors: tuple[str, ...] = ()
 
     @property
     def has_errors(self) -> bool:
-        return bool(self.errors or self.pack_errors) or any(entry.error for entry in self.packs)
+        return bool(self.builtin_errors or self.pack_errors) or any(entry.error for entry in self.packs)
 
 
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
     """Return an entry for every built-in incident, implemented or not, followed by the packs."""
     scan = scan or scan_specs()
-    return [_build_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
+    return [_build_entry(row, scan) for row in load_incident_summaries()] + list(scan.packs)
 
 
 def _build_entry(row: IncidentSummary, scan: SpecScan) -> CatalogEntry:
     return CatalogEntry(
         row,
-        next((spec for spec in scan.specs if spec.slug == row.slug), None),
-        scan.errors.get(directory_name(row.slug), ""),
+        next((spec for spec in scan.builtin_specs if spec.slug == row.slug), None),
+        scan.builtin_errors.get(directory_name(row.slug), ""),
     )
 
 
-def errors_of_unlisted(scan: SpecScan) -> list[str]:
+def errors_without_entry(scan: SpecScan) -> list[str]:
     """Return the errors that the incident list cannot show, because they belong to none of its entries."""
-    reported = {directory_name(row.slug) for row in load_report_rows()}
-    return [error for folder, error in scan.errors.items() if folder not in reported] + list(scan.pack_errors)
+    reported = {directory_name(row.slug) for row in load_incident_summaries()}
+    return [error for folder, error in scan.builtin_errors.items() if folder not in reported] + list(scan.pack_errors)
 
 
 def find_entry(slug: str) -> CatalogEntry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
-    rows_by_slug = {row.slug: row for row in load_report_rows()}
+    rows_by_slug = {row.slug: row for row in load_incident_summaries()}
     if slug not in rows_by_slug:
         packs = {entry.row.slug: entry for entry in scan_packs().entries}
         if slug in packs:
@@ -105,9 +105,9 @@ def find_entry(slug: str) -> CatalogEntry:
 def load_specs() -> list[IncidentSpec]:
     """Return the built-in specs, ordered by incident number. Raise `UsageError` if any is invalid."""
     scan = _read_spec_files(builtin_spec_files())
-    for error in scan.errors.values():
+    for error in scan.builtin_errors.values():
         raise UsageError(error)
-    return list(scan.specs)
+    return list(scan.builtin_specs)
 
 
 def scan_specs() -> SpecScan:
@@ -124,7 +124,7 @@ def _read_spec_files(files: Iterable[Path]) -> SpecScan:
             specs.append(read_builtin_spec(file))
         except UsageError as error:
             errors[file.parent.name] = summarize_errors(error)
-    return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.n)), errors)
+    return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.number)), errors)
 
 
 def load_incident(slug: str) -> Incident:
@@ -158,7 +158,7 @@ def resolve_incident(text: str) -> str:
 
     Never pass text from a file: registering a pack allows its code to run.
     """
-    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
+    slug_by_number = {f"{row.number:02}": row.slug for row in load_incident_summaries()}
     # A known name takes precedence over a directory of that name.
     if "/" not in text:
         known = (

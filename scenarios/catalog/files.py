@@ -13,7 +13,7 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
-from scenarios.original_reports import load_report_rows
+from scenarios.original_reports import load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE
 from scenarios.packs.locations import display_path
 from scenarios.spec.model import IncidentSpec
@@ -31,7 +31,7 @@ def builtin_slug(directory: Path) -> str | None:
     """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
     if directory.parent.parent != _SCENARIOS_DIR.resolve():
         return None
-    return next((row.slug for row in load_report_rows() if directory_name(row.slug) == directory.name), None)
+    return next((row.slug for row in load_incident_summaries() if directory_name(row.slug) == directory.name), None)
 
 
 def directory_name(slug: str) -> str:

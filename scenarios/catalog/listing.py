@@ -27,4 +27,4 @@ class CatalogEntry(msgspec.Struct, frozen=True):
 
     @property
     def title(self) -> str:
-        return self.spec.scenario.title if self.spec is not None else self.row.report.issue
+        return self.spec.scenario.title if self.spec is not None else self.row.report.title

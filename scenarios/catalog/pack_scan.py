@@ -15,7 +15,7 @@ import msgspec
 from cluster.core.errors import UsageError
 from scenarios.catalog.files import builtin_slug, parse_cached, read_spec_text, summarize_errors
 from scenarios.catalog.listing import CatalogEntry
-from scenarios.original_reports import IncidentSummary, load_report_rows
+from scenarios.original_reports import IncidentSummary, load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE, find_incidents
 from scenarios.packs.locations import display_path
 from scenarios.packs.registry import REGISTRY, missing_directory_errors
@@ -70,7 +70,7 @@ def register_pack(directory: Path) -> str:
 
 def pack_directory(slug: str) -> Path | None:
     """Return the directory of a pack, or None if the slug is built in or unknown."""
-    if any(row.slug == slug for row in load_report_rows()):
+    if any(row.slug == slug for row in load_incident_summaries()):
         return None
     return next((entry.pack for entry in scan_packs().entries if entry.row.slug == slug), None)
 
@@ -90,7 +90,7 @@ def load_pack_specs() -> list[IncidentSpec]:
 
 def reserved_slug_error(slug: str) -> str:
     """Return why a pack cannot use a slug, or "" if it can."""
-    if any(row.slug == slug for row in load_report_rows()):
+    if any(row.slug == slug for row in load_incident_summaries()):
         return f"{slug!r} is the slug of a built-in incident; choose another"
     if slug in _RESERVED_SLUGS or slug.isdigit():
         return f"{slug!r} is reserved; choose another"
@@ -123,6 +123,6 @@ def _read_pack(directory: Path) -> CatalogEntry:
         )
         return CatalogEntry(row, None, summarize_errors(error) + hint, directory)
     # Packs have no incident number.
-    info = msgspec.structs.replace(spec.scenario, n=0)
+    info = msgspec.structs.replace(spec.scenario, number=0)
     row = IncidentSummary(0, info.slug, info.family, info.mechanism, spec.report)
     return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)

@@ -29,7 +29,7 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from cluster.commands.normalization import match_name
-from cluster.commands.quantities import read_duration
+from cluster.commands.quantities import parse_duration
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
@@ -225,7 +225,7 @@ def _parse_schedule(keyword: str, time: str | None) -> tuple[float, int]:
 
 def _parse_seconds(text: str) -> float:
     """Parse a duration such as `30`, `30s` or `1m30s`."""
-    after_us = read_duration(f"{text}s" if text[-1:].isdigit() else text)
+    after_us = parse_duration(f"{text}s" if text[-1:].isdigit() else text)
     if after_us is None or after_us < 0:
         raise UsageError(f"invalid time {text!r}: expected a delay after the page, such as 30s or 1m30s")
     return after_us / SECOND

@@ -18,7 +18,7 @@ from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import evaluate_test
 from scenarios.verdict.metrics import AlertEvaluator, format_message
-from scenarios.verdict.term_evaluators import read_record
+from scenarios.verdict.term_evaluators import wrap_record
 from scenarios.watch.messages import RecordLines
 
 
@@ -84,7 +84,7 @@ class AlertMonitor:
         """Feed new lines of a process's history, trace or ledger file to every rule."""
         folder, _, name = records.file.partition("/")
         for line in records.lines:
-            record = read_record(folder, name.removesuffix(".jsonl"), line)
+            record = wrap_record(folder, name.removesuffix(".jsonl"), line)
             for evaluator in self._evaluators:
                 evaluator.add(record)
 

@@ -82,4 +82,8 @@ def _similarity_sort_key(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool,
     """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
     info = spec.scenario
     other_info = other.scenario
-    return info.mechanism != other_info.mechanism, info.family != other_info.family, abs(info.n - other_info.n)
+    return (
+        info.mechanism != other_info.mechanism,
+        info.family != other_info.family,
+        abs(info.number - other_info.number),
+    )

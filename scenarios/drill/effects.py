@@ -45,7 +45,7 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 class Measurement(msgspec.Struct, frozen=True):
     """The result of one run with `changes`. `served` is its completed work relative to the fixed variant (0 to 1)."""
 
-    settings: Changes = msgspec.field(name="settings")
+    changes: Changes = msgspec.field(name="settings")
     verdict: str
     violations: int
     served: float
@@ -72,23 +72,23 @@ class Effects(msgspec.Struct, frozen=True):
     slug: str
     seed: int
     unmitigated: Measurement = msgspec.field(name="untouched")
-    single_settings: tuple[Measurement, ...] = msgspec.field(name="alone")
+    single_change_runs: tuple[Measurement, ...] = msgspec.field(name="alone")
     minimal_fix: Changes = msgspec.field(name="cure")
     measured_locally: bool = msgspec.field(default=True, name="here")
     harmless: Changes = ()
     repeat_violations: tuple[int, ...] = msgspec.field(default=(), name="again")
 
     @property
-    def neutral_settings(self) -> Changes:
+    def neutral_changes(self) -> Changes:
         """The candidates for `harmless`: changes without an effect alone, to settings outside the minimal fix."""
         fix_names = {setting_name(setting) for setting in self.minimal_fix}
         alone = (
             measurement
-            for measurement in self.single_settings
+            for measurement in self.single_change_runs
             if self.classify(measurement) is Rating.NONE and self._matches_unmitigated(measurement)
         )
         return tuple(
-            measurement.settings[0] for measurement in alone if setting_name(measurement.settings[0]) not in fix_names
+            measurement.changes[0] for measurement in alone if setting_name(measurement.changes[0]) not in fix_names
         )
 
     @property
@@ -96,7 +96,7 @@ class Effects(msgspec.Struct, frozen=True):
         """The changes that fix the incident, are part of its minimal fix, or reduce its impact."""
         helpful = (Rating.FIXES, Rating.PART_OF_FIX, Rating.MITIGATES)
         return tuple(
-            measurement.settings[0] for measurement in self.single_settings if self.classify(measurement) in helpful
+            measurement.changes[0] for measurement in self.single_change_runs if self.classify(measurement) in helpful
         )
 
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
@@ -120,7 +120,7 @@ class Effects(msgspec.Struct, frozen=True):
         if measurement.is_fix:
             return Rating.FIXES
         # A part of the fix gets this rating even if it makes the incident worse on its own.
-        if {*measurement.settings} & {*self.minimal_fix}:
+        if {*measurement.changes} & {*self.minimal_fix}:
             return Rating.PART_OF_FIX
         lowest, highest = self._unmitigated_violation_range
         if (
@@ -149,7 +149,12 @@ def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
     if served_metric is None or outcome.verdict == "ERROR":
         return 1.0
     return round(
-        min(1.0, evaluate_metric(served_metric.expression, Records(Path(outcome.run_dir))) / served_metric.fixed), 3
+        min(
+            1.0,
+            evaluate_metric(served_metric.expression, Records(Path(outcome.run_dir)))
+            / served_metric.fixed_variant_value,
+        ),
+        3,
     )
 
 
@@ -158,7 +163,7 @@ def measure_run(spec: IncidentSpec, changes: Changes, outcome: Outcome) -> Measu
     return Measurement(changes, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
 
 
-def fixed_settings(spec: IncidentSpec) -> Changes:
+def changes_to_fixed_variant(spec: IncidentSpec) -> Changes:
     """Return the setting changes that a trainee would have to make to reach the fixed variant."""
     return tuple(
         f"{setting.name}={setting.fixed}"
@@ -174,7 +179,7 @@ def is_measured_fix(spec: IncidentSpec, effects: Effects, values: Mapping[str, s
     that was measured to be harmless.
     """
     assignments = {f"{name}={value}" for name, value in values.items()}
-    fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
+    fixes = [effects.minimal_fix, *(run.changes for run in effects.single_change_runs if run.is_fix)]
     known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
     return any(fix and {*fix} <= assignments <= {*fix, *known, *effects.harmless} for fix in fixes)
 
@@ -206,7 +211,7 @@ def save(folder: Path, effects: Effects) -> Path:
 
 def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
     """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
-    return _load_or_warn(lambda: read(folder, slug), warn) or _load_or_warn(lambda: read_shipped(slug), warn)
+    return _load_or_warn(lambda: read_local(folder, slug), warn) or _load_or_warn(lambda: read_shipped(slug), warn)
 
 
 def load_minimal_fix(slug: str, warn: Warn | None = None) -> Changes:
@@ -221,7 +226,7 @@ def read_shipped(slug: str) -> Effects | None:
     return msgspec.structs.replace(found, measured_locally=False) if found is not None else None
 
 
-def read(folder: Path | None, slug: str) -> Effects | None:
+def read_local(folder: Path | None, slug: str) -> Effects | None:
     """Read the effects measured on this machine, if any. Raise `UsageError` for a file that is damaged or too new."""
     return _read_effects_file(folder / f"{slug}.json") if folder is not None else None
 

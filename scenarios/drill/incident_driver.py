@@ -184,7 +184,7 @@ class IncidentDriver:
         """Return the facts against which an affected batch is scored."""
         truth = find_ground_truth(self._spec, outcome)
         detail = self._spec.drill.detail
-        if detail is not None and detail.answer == "release":
+        if detail is not None and detail.answer_kind == "release":
             # The trainee is asked which release (setting change) caused the incident. Only the plan has that answer.
             return replace(truth, details=self._plan.trigger_release_ids)
         return truth

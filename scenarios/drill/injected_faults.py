@@ -15,7 +15,7 @@ import msgspec
 from scenarios.drill.ground_truth import InjectedFault
 from scenarios.records import Line, Records, RunParams
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
-from scenarios.spec.link_targets import crossing_pairs, parse_link_target
+from scenarios.spec.link_targets import parse_link_target, selected_links
 from scenarios.spec.parts import duration_ms
 
 INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")  # the values of `Fault.do` that interrupt a process
@@ -48,7 +48,7 @@ class FaultPeriod(msgspec.Struct, frozen=True):
         sides = parse_link_target(self.fault.target)
         if sides is None:
             return []
-        pairs = crossing_pairs(sides, lambda name: (name,))
+        pairs = selected_links(sides, lambda name: (name,))
         return sorted({" > ".join(pair) if sides.one_way else " | ".join(sorted(pair)) for pair in pairs})
 
 
@@ -100,7 +100,7 @@ def _describe_period(period: FaultPeriod, processes_text: str, params: RunParams
     settings = params.settings
     scale = params.scale
     fault = period.fault
-    planned_ms = duration_ms(fault.ms, settings, scale)
+    planned_ms = duration_ms(fault.duration_ms, settings, scale)
     duration = _format_ms(planned_ms)
     lasting = _describe_duration(period, planned_ms)
     link = _describe_link(fault.target)

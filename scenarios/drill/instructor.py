@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.commands import verb_at
+from cluster.commands import find_leading_verb
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import TEXT_CHARS_MAX
 from scenarios.drill.debrief.diagnosis import describe_key_signal
@@ -33,7 +33,7 @@ _OTHER_INJECTABLE_VERBS: Final = ("drop-response", "hold-response", "arm", "rest
 
 def describe_objective(spec: IncidentSpec) -> list[str]:
     """Return the introduction that every role may see: the service's objective, if the incident states one."""
-    return [f"service objective: {spec.report.task}"] if spec.report.task else []
+    return [f"service objective: {spec.report.goal}"] if spec.report.goal else []
 
 
 def build_briefing(spec: IncidentSpec) -> list[str]:
@@ -110,5 +110,5 @@ class Instructor:
 def _is_injectable(line: str) -> bool:
     """Return whether a command starts or ends a fault. The run or the lab validates its arguments."""
     word, _, arguments = line.partition(" ")
-    verb = verb_at(line)
+    verb = find_leading_verb(line)
     return word.lower() in _OTHER_INJECTABLE_VERBS or (verb is not None and verb.lasts and bool(arguments))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from scenarios.drill.log_lines import Level
-from scenarios.spec.sources import field
+from scenarios.spec.sources import record_field
 from scenarios.verdict.term_evaluators import SourceRecord
 
 # History record type -> level. The type "fail" means that a request was rejected, and "info" that it got no response.
@@ -31,7 +31,7 @@ _WARNING_KINDS = _compile_word_pattern(
 def classify_record(record: SourceRecord) -> Level:
     """Return the level at which the record's process would log it."""
     if record.folder == "history":
-        has_rejections = any(field(record.line, counter) for counter in ("refused", "dropped"))  # in a pipeline
+        has_rejections = any(record_field(record.line, counter) for counter in ("refused", "dropped"))  # in a pipeline
         return _HISTORY_LEVELS.get(record.kind, "WARN" if has_rejections else "INFO")
     if _ERROR_KINDS.search(record.kind):
         return "ERROR"

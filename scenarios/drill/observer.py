@@ -26,8 +26,8 @@ from scenarios.drill.log_lines import ObservedLine
 from scenarios.drill.observations import NS, BatchObservation, ObservedProcess
 from scenarios.drill.signals import PIPELINE_COUNTERS, SignalMeter
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, field, format_value
-from scenarios.verdict.term_evaluators import SourceRecord, read_record
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, format_value, record_field
+from scenarios.verdict.term_evaluators import SourceRecord, wrap_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
@@ -98,7 +98,7 @@ class RunObserver:
             for number, line in enumerate(records.lines, records.first):
                 if not line:
                     continue
-                record = read_record(folder, name, line)
+                record = wrap_record(folder, name, line)
                 if record.kind not in self._failpoints | _INJECTION_EVENTS:
                     self._add_record(record, number)
 
@@ -132,7 +132,7 @@ class RunObserver:
         if not is_periodic:
             self._counts[f"{record.process} {verb}"] += 1
         for name in PIPELINE_COUNTERS:
-            if isinstance(count := field(record.line, name), int) and record.kind == "ok":
+            if isinstance(count := record_field(record.line, name), int) and record.kind == "ok":
                 self._counts[f"{record.process} {name}"] += count
         self._times_written.setdefault(record.process, []).append(record.at_ns)
 

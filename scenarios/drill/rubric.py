@@ -7,7 +7,7 @@ setting changes are helpful, harmful or neutral. The effects are the measured re
 
 from __future__ import annotations
 
-from scenarios.drill.effects import Effects, fixed_settings
+from scenarios.drill.effects import Effects, changes_to_fixed_variant
 from scenarios.drill.log import Rubric
 from scenarios.drill.plan import DETAIL_LEVEL_MIN
 from scenarios.drill.rating import Rating
@@ -17,17 +17,17 @@ from scenarios.spec.model import IncidentSpec
 def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None) -> Rubric:
     """Build the rubric. Without `effects`, the only known fix is the spec's fixed variant."""
     drill = spec.drill
-    fixed = fixed_settings(spec)
+    fixed = changes_to_fixed_variant(spec)
     fixes = [fixed]
     rated: dict[Rating, list[str]] = {rating: [] for rating in Rating}
     if effects is not None:
-        for measurement in effects.single_settings:
-            rated[effects.classify(measurement)] += measurement.settings
+        for measurement in effects.single_change_runs:
+            rated[effects.classify(measurement)] += measurement.changes
         fixes += [effects.minimal_fix, *((setting,) for setting in rated[Rating.FIXES])]
     recommended = [setting for item in drill.action_items for setting in item.settings]
     helpful = [*(setting for fix in fixes for setting in fix), *rated[Rating.MITIGATES], *recommended]
     return Rubric(
-        ack_target_s=drill.target_detect_s,
+        ack_target_s=drill.target_ack_s,
         recovery_target_s=drill.target_recover_s,
         detail_question=drill.detail.question if drill.detail is not None and level >= DETAIL_LEVEL_MIN else "",
         fixes=tuple(dict.fromkeys(fix for fix in fixes if fix)),

@@ -375,7 +375,7 @@ class DrillSession:
         return list_changes(journal.batches, journal.actions, running)
 
     @property
-    def is_held(self) -> bool:
+    def is_paused(self) -> bool:
         """Whether an instructor has paused the drill."""
         return not self._may_start_batch.is_set()
 

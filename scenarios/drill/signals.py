@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from scenarios.drill.observations import ERRORS, LATENCY, NS, TRAFFIC, Signal
 from scenarios.spec.drill import BusinessMetric
-from scenarios.spec.sources import field
+from scenarios.spec.sources import record_field
 from scenarios.verdict.metrics import expression_sources, sample_metric
 from scenarios.verdict.term_evaluators import SourceRecord
 
@@ -93,7 +93,9 @@ def _count_requests_and_errors(response: SourceRecord) -> tuple[int, int]:
     """Return how many requests a response covers, and how many of them were rejected or not answered."""
     if response.kind != "ok":
         return 1, 1
-    counters = {name: count for name in PIPELINE_COUNTERS if isinstance(count := field(response.line, name), int)}
+    counters = {
+        name: count for name in PIPELINE_COUNTERS if isinstance(count := record_field(response.line, name), int)
+    }
     if "served" not in counters:
         return 1, 0
     total = sum(counters.values())

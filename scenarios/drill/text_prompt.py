@@ -102,7 +102,7 @@ class TextPrompt:
 
     def _query_service(self) -> list[str]:
         observations = (batch.observation for batch in observed_batches(self._session))
-        return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.task)
+        return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.goal)
 
     def _query_alerts(self) -> list[str]:
         session = self._session

@@ -17,17 +17,17 @@ from scenarios.catalog import load_incident
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, distinct_examples
 from scenarios.drill.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
 from scenarios.drill.observer import observe_run
-from scenarios.records import Evidence as Violation
 from scenarios.records import Records, RecordsDamaged
+from scenarios.records import Violation as Violation
 from scenarios.records.outcome import Outcome
 from scenarios.spec.backends import server_names
 from scenarios.spec.drill import ImpactUnit
 from scenarios.spec.evidence import FAULTED, DetailQuestion, EvidenceRule, RecordSelection
-from scenarios.spec.expressions import parse_conditioned_source, parse_terms
+from scenarios.spec.expressions import parse_filtered_source, parse_terms
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.sources import field, format_value
+from scenarios.spec.sources import format_value, record_field
 from scenarios.verdict.metrics import evaluate_metric
-from scenarios.verdict.term_evaluators import SourceRecord, matches_source, read_record
+from scenarios.verdict.term_evaluators import SourceRecord, matches_source, wrap_record
 
 LinePosition = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 
@@ -66,7 +66,7 @@ class TruthResolver:
         lines = {}
         for line in self._observation.lines:
             folder, _, process = line.file.partition("/")
-            lines[line.file, line.number] = read_record(folder, process, files[line.file][line.number - 1].data)
+            lines[line.file, line.number] = wrap_record(folder, process, files[line.file][line.number - 1].data)
         return lines
 
     def _read_all_violations(self) -> tuple[Violation, ...]:
@@ -81,11 +81,11 @@ class TruthResolver:
         drill = self._spec.drill
         if not self._violations and not self._periods:  # a healthy run shows nothing about the incident
             return GroundTruth(impact=None if drill.impact is None else self._count_impact(drill.impact))
-        selected = [(rule, self.select_evidence(rule)) for rule in drill.evidence]
+        selected = [(rule, self.select_evidence(rule)) for rule in drill.evidence_rules]
         evidence = {line for _, lines in selected for line in lines}
-        if drill.cited_evidence:
+        if drill.accepts_cited_records:
             evidence |= self._cited
-        if not drill.evidence:
+        if not drill.evidence_rules:
             evidence.update(self._find_default_evidence())
         return GroundTruth(
             evidence=_group_by_file(evidence),
@@ -101,15 +101,15 @@ class TruthResolver:
 
     def select_evidence(self, rule: EvidenceRule) -> list[LinePosition]:
         """Return the log lines that one evidence rule of the spec selects."""
-        if rule.gap == FAULTED:
+        if rule.gap_process == FAULTED:
             return list(self._find_lines_around_faults())
-        if rule.gap:
-            return list(self._find_lines_around_longest_gap(rule.gap))
+        if rule.gap_process:
+            return list(self._find_lines_around_longest_gap(rule.gap_process))
         return self._select_lines(rule)
 
     def _choose_example(self, rule: EvidenceRule, lines: list[LinePosition]) -> EvidenceExample:
         """Pick one of the lines that an evidence rule selected, normally the first, to show as an example."""
-        if not rule.gap or len(lines) == 1:
+        if not rule.gap_process or len(lines) == 1:
             return EvidenceExample(*lines[0], rule.shows)
         # The rule selects the lines around a gap in a log. Use the line after the gap: the lines before it look normal.
         timed = sorted((self._lines[line].at_ns, line) for line in lines)
@@ -122,7 +122,7 @@ class TruthResolver:
         yield from self._find_lines_around_faults()
         if not self._violations:
             return
-        sources = [term.of for alert in drill.alert_rules for term in parse_terms(alert.expression)]
+        sources = [term.source for alert in drill.alert_rules for term in parse_terms(alert.expression)]
         for (file, number), record in self._lines.items():
             # A line in the spec's `evidence_logs` counts if it mentions the subject of a violation, such as an order
             # ID. If the violations cite no visible line, the lines that the alert rules measure count too.
@@ -166,11 +166,11 @@ class TruthResolver:
 
     def _select_lines(self, selection: RecordSelection) -> list[LinePosition]:
         """Return, in time order, the lines that a `selection` from the spec describes."""
-        source = parse_conditioned_source(selection.source)
+        source = parse_filtered_source(selection.source)
         groups: dict[str, list[LinePosition]] = {}
         for line, record in self._lines.items():
             if matches_source(source, record) and self._passes_filters(selection, line):
-                groups.setdefault(format_value(_field_values(record, selection.per)), []).append(line)
+                groups.setdefault(format_value(_field_values(record, selection.per_field)), []).append(line)
         kept = {
             line for group in groups.values() for line in _keep_first_and_last(group, selection.first, selection.last)
         }
@@ -178,11 +178,13 @@ class TruthResolver:
 
     def _passes_filters(self, selection: RecordSelection, line: LinePosition) -> bool:
         record = self._lines[line]
-        if selection.violating and self._subjects.isdisjoint(_field_values(record, selection.violating)):
+        if selection.subject_field and self._subjects.isdisjoint(_field_values(record, selection.subject_field)):
             return False
-        if selection.faulted and self._faulted.isdisjoint(_field_values(record, selection.faulted)):
+        if selection.faulted_process_field and self._faulted.isdisjoint(
+            _field_values(record, selection.faulted_process_field)
+        ):
             return False
-        if selection.cited and line not in self._cited:
+        if selection.only_cited and line not in self._cited:
             return False
         match selection.when:
             case "workload":
@@ -205,7 +207,7 @@ class TruthResolver:
                 for line in self._select_lines(question)
                 for value in _field_values(self._lines[line], question.field)
             )
-        match question.answer:
+        match question.answer_kind:
             case "subject":
                 return (
                     violation.subjects[0] for violation in self._violations_of_kind(question.rule) if violation.subjects
@@ -258,7 +260,7 @@ def _parse_citations(violations: Iterable[Violation]) -> Iterator[LinePosition]:
 
 def _field_values(record: SourceRecord, name: str) -> list[str]:
     """Return a field's value, or each item of a list, as text. The field "process" is the record's writer."""
-    value = record.process if name == "process" else field(record.line, name)
+    value = record.process if name == "process" else record_field(record.line, name)
     if value is None:
         return []
     return [format_value(item) for item in (value if isinstance(value, list) else [value])]

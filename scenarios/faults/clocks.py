@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 
 from cluster.commands.model import Command, Skew
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from scenarios.faults.log import CallLater, FaultLog
 from scenarios.faults.steps import FaultStep
@@ -53,7 +53,7 @@ class ClockFaults:
         step = create_step(fault, duration_ms=ms, skew_ms=skew_ms)
         self._manual_steps.append(step)
         self.begin(step, command.targets)
-        return f"skew {fault.target} {write_duration(command.skew_us)}"
+        return f"skew {fault.target} {format_exact_duration(command.skew_us)}"
 
     def heal(self, targets: tuple[str, ...]) -> str:
         """End the skews that the user injected into `targets`, or into any process if `targets` is empty.

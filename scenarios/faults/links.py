@@ -131,6 +131,11 @@ def _build_active_fault(step: FaultStep, pairs: frozenset[DirectedLink]) -> Acti
     if fault.do in RESPONSE_FAULTS:
         hold_ms = step.duration_ms if fault.do == "hold_response" else None
         response_fault = ResponseFault(
-            step.index, next(iter(fault.where), ""), selected_field_values(fault), fault.hits, fault.method, hold_ms
+            step.index,
+            next(iter(fault.where), ""),
+            selected_field_values(fault),
+            fault.times_per_value,
+            fault.method,
+            hold_ms,
         )
     return ActiveNetworkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

@@ -11,7 +11,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container
 
-from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetSetting, Thaw, Type
+from cluster.commands.model import (
+    ArmFailpoint,
+    Command,
+    Crash,
+    Heal,
+    Pause,
+    Restart,
+    Resume,
+    SetSetting,
+    Thaw,
+    TypeInEditor,
+)
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
 from scenarios.faults.manual_links import ManualLinkFaults
@@ -68,13 +79,13 @@ class ManualFaults:
                 )
             case Heal():
                 return self._heal(command)
-            case Arm():
+            case ArmFailpoint():
                 return self._arm_failpoint(command)
             case SetSetting(setting=setting, value=value):
                 self._change_setting(setting, value)
                 self._timeline.log.log_manual_action("set", f"{setting}={value}", now_ns() // 1_000)
                 return f"{setting} set to {value}"
-            case Type(editor=editor, text=text):
+            case TypeInEditor(editor=editor, text=text):
                 self._require_state(editor, ("up",))
                 self._send_message(editor, control.TypeText(text))
                 self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
@@ -150,7 +161,7 @@ class ManualFaults:
             raise UsageError("nothing to heal: no process is paused and no manual fault is active")
         return "; ".join(filter(None, results))
 
-    def _arm_failpoint(self, command: Arm) -> str:
+    def _arm_failpoint(self, command: ArmFailpoint) -> str:
         name = command.process
         if self._processes.states.get(name, "gone") == "gone":
             raise UsageError(f"cannot arm a failpoint: {name} is not running")

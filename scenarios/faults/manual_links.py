@@ -28,7 +28,7 @@ from scenarios.faults.steps import FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import Fault, FaultType
-from scenarios.spec.link_targets import DirectedLink, LinkTarget, crossing_pairs
+from scenarios.spec.link_targets import DirectedLink, LinkTarget, selected_links
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
@@ -105,7 +105,7 @@ class ManualLinkFaults:
             case Partition(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
                 return _LinkFaultRequest(
-                    "cut", joined, crossing_pairs(LinkTarget(sides, one_way), self._resolve_target), for_us
+                    "cut", joined, selected_links(LinkTarget(sides, one_way), self._resolve_target), for_us
                 )
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest(
@@ -148,7 +148,7 @@ class ManualLinkFaults:
     def _selected_by(self, selector: Links) -> frozenset[DirectedLink]:
         if not selector.target:
             return self._links_touching(selector.source)
-        return crossing_pairs(LinkTarget((selector.source, selector.target), one_way=True), self._resolve_target)
+        return selected_links(LinkTarget((selector.source, selector.target), one_way=True), self._resolve_target)
 
     def _links_touching(self, targets: Iterable[str]) -> frozenset[DirectedLink]:
         """Return every link from or to the named processes."""
@@ -161,7 +161,7 @@ class ManualLinkFaults:
             target=request.target,
             on=MANUAL_TRIGGER,
             percent=request.loss_probability * 100,
-            hits=request.response_count,
+            times_per_value=request.response_count,
             where=request.request_filter,
         )
         ms = request.duration_us / 1_000 if request.duration_us else None

@@ -75,7 +75,7 @@ def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: flo
             parse_trigger(fault.on) if fault.on else None,
             None if fault.at_ms is None else evaluate_ms(fault.at_ms),
             evaluate_ms(fault.after_ms),
-            None if fault.ms == "" else evaluate_ms(fault.ms),
+            None if fault.duration_ms == "" else evaluate_ms(fault.duration_ms),
             evaluate_ms(fault.delay_ms),
             evaluate_ms(fault.jitter_ms),
             fault.skew_ms * scale,

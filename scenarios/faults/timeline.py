@@ -34,7 +34,7 @@ from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.spec.faults import LINK_FAULTS, Fault, FaultType
-from scenarios.spec.link_targets import crossing_pairs, parse_link_target
+from scenarios.spec.link_targets import parse_link_target, selected_links
 from scenarios.spec.parts import Trigger
 
 TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
@@ -190,16 +190,25 @@ class Timeline:
         if fault.do == "delay" and self._needs_approval(step):
             return None
         for field, values in fault.where.items():
-            left = {value: fault.hits - self._hits[step.index, value] for value in values}
+            left = {value: fault.times_per_value - self._hits[step.index, value] for value in values}
             left = {value: count for value, count in left.items() if count > 0}
             if not left:
                 return None
-            return Arm(step.trigger.event, fault.do, 1, fault.hold, step.index, step.duration_ms or 0.0, field, left)
+            return Arm(
+                step.trigger.event,
+                fault.do,
+                1,
+                fault.block_earlier_hits,
+                step.index,
+                step.duration_ms or 0.0,
+                field,
+                left,
+            )
         nth -= self._event_counts[step.trigger.event, step.trigger.process]
         fault_type = "pause" if self._needs_approval(step) else fault.do
         if nth <= 0:
             return None
-        return Arm(step.trigger.event, fault_type, nth, fault.hold, step.index, step.duration_ms or 0.0)
+        return Arm(step.trigger.event, fault_type, nth, fault.block_earlier_hits, step.index, step.duration_ms or 0.0)
 
     def on_trace_event(self, event: str, process: str) -> None:
         """Count a trace event and start the steps that it triggers."""
@@ -280,7 +289,7 @@ class Timeline:
             return
         link_target = parse_link_target(step.fault.target)
         assert link_target is not None
-        self.links.begin(step, crossing_pairs(link_target, self._resolve_target))
+        self.links.begin(step, selected_links(link_target, self._resolve_target))
 
     # ---- reports from link injectors
 
@@ -294,7 +303,7 @@ class Timeline:
         self.log.log_hit(step, operation_id, now_ns() // 1_000)
         self._hits[index, operation_id] += 1
         if step.fault.on == MANUAL_TRIGGER and all(
-            self._hits[index, selected] >= step.fault.hits for selected in selected_field_values(step.fault)
+            self._hits[index, selected] >= step.fault.times_per_value for selected in selected_field_values(step.fault)
         ):
             self.links.end(step)  # all requested hits have occurred
 

@@ -4,8 +4,8 @@ For example, a payment worker can have a failpoint just before it charges an ord
 hit. Hits do nothing until the runner, the process that orchestrates the run, sends an `Arm` message. The message names
 an action and the hit that triggers it, such as "pause at the 10th hit".
 
-With `Arm.hold`, the tasks that make the first nine hits wait at the failpoint for the 10th. One pause then affects all
-ten tasks.
+With `Arm.block_earlier_hits`, the tasks that make the first nine hits wait at the failpoint for the 10th. One pause
+then affects all ten tasks.
 
 Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs first,
@@ -25,7 +25,8 @@ from typing import Any
 from scenarios.process_messages import Arm
 
 NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit that has no fields
-HOLD_MAX_S = 20.0  # the longest time that `Arm.hold` makes a task wait; a timeout is traced as `failpoint.gave_up`
+# The longest time that `Arm.block_earlier_hits` makes a task wait. A timeout is traced as `failpoint.gave_up`.
+HOLD_MAX_S = 20.0
 _SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
 # Reports an action to the runner. The arguments are the fault's index and, if the `Arm` message selects hits by a field
 # such as the order ID, that field's value ("" otherwise).
@@ -81,28 +82,30 @@ class _ArmedFailpoint:
         self._notify_runner = notify_runner
         self._raise_signal = raise_signal
         self._hit_count = 0
-        self._hits_left = dict(request.hits_left)
+        self._hits_left = dict(request.hits_left_by_value)
         self._action_performed = asyncio.Event()
 
     async def hit(self, fields: Mapping[str, Any]) -> None:
-        """Count a hit if the request selects it. Perform the action if it is due, or wait if `Arm.hold` applies."""
+        """Count a hit if the request selects it. Perform the action if it is due, or wait if earlier hits block."""
         value = ""
-        if self._request.field:
-            value = str(fields.get(self._request.field))
+        if self._request.match_field:
+            value = str(fields.get(self._request.match_field))
             if not self._hits_left.get(value):
                 return
             self._hits_left[value] -= 1
         self._hit_count += 1
         hits_until_action = self._request.nth - self._hit_count
-        if hits_until_action > 0 and (self._request.hold is True or hits_until_action <= self._request.hold):
+        if hits_until_action > 0 and (
+            self._request.block_earlier_hits is True or hits_until_action <= self._request.block_earlier_hits
+        ):
             await self._wait_for_action()
-        elif self._hit_count == self._request.nth or self._request.field:
+        elif self._hit_count == self._request.nth or self._request.match_field:
             await self._perform_action(value)
 
     async def _perform_action(self, field_value: str) -> None:
-        self._notify_runner(self._request.step, field_value)
+        self._notify_runner(self._request.fault_index, field_value)
         if self._request.action == "delay":
-            await asyncio.sleep(self._request.ms / 1_000)
+            await asyncio.sleep(self._request.delay_ms / 1_000)
         else:
             # The signal goes to the current thread, so the kernel stops it before it executes another instruction.
             self._raise_signal(_SIGNAL_BY_ACTION[self._request.action])

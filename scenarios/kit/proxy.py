@@ -104,7 +104,7 @@ class Proxy:
     def replace_rules(self, update: SetLinkRules) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._reset_count(connection.caller) for connection in self._connections}
-        self._rules = {(rule.fault.source, rule.fault.target): rule for rule in update.rules}
+        self._rules = {(rule.impairment.source, rule.impairment.target): rule for rule in update.rules}
         self.response_faults.set_faults(fault for rule in update.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
             # The runner requests a reset by increasing the count in a rule.
@@ -136,7 +136,8 @@ class Proxy:
     def link_faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
         """Return the faults from the caller to the target and back, each with the healthy link's latency added."""
         forward, backward = (
-            compose_links(self._base_latency(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
+            compose_links(self._base_latency(rule.impairment), rule.impairment)
+            for rule in self._rules_both_ways(caller)
         )
         return forward, backward
 
@@ -194,7 +195,7 @@ class _Connection(Relay):
         self._frames = {self.caller_end: FrameSplitter(), self.target_end: FrameSplitter()}
         self._is_dialing = False
 
-    def connected(self, end: RelayEnd) -> None:
+    def on_connected(self, end: RelayEnd) -> None:
         if end is self.caller_end:
             if self.proxy.should_reject(self.caller):
                 self.reset()
@@ -205,8 +206,8 @@ class _Connection(Relay):
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and connect to the target once neither is partitioned."""
         forward, backward = self.proxy.link_faults(self.caller)
-        self.caller_end.outgoing.set_fault(forward)
-        self.target_end.outgoing.set_fault(backward)
+        self.caller_end.to_opposite.set_fault(forward)
+        self.target_end.to_opposite.set_fault(backward)
         # A connection handshake needs both directions.
         if not (forward.cut or backward.cut or self._is_dialing):
             self._is_dialing = True
@@ -219,9 +220,9 @@ class _Connection(Relay):
         except OSError:
             self.reset()
 
-    def received(self, end: RelayEnd, data: bytes) -> None:
+    def on_data(self, end: RelayEnd, data: bytes) -> None:
         if not self.proxy.relays_rpc_frames:
-            super().received(end, data)
+            super().on_data(end, data)
             return
         try:
             for body in self._frames[end].feed(data):
@@ -238,10 +239,10 @@ class _Connection(Relay):
         if hold_ms:
             asyncio.get_running_loop().call_later(hold_ms / 1_000, self._send_held_frame, end, frame)
         elif should_forward:
-            end.outgoing.put(frame, now_us())
+            end.to_opposite.put(frame, now_us())
 
     def _send_held_frame(self, end: RelayEnd, frame: bytes) -> None:
-        end.outgoing.put(frame, now_us())
+        end.to_opposite.put(frame, now_us())
         self.pump()
 
     def _inspect_frame(self, end: RelayEnd, body: bytes) -> tuple[float, bool]:
@@ -262,5 +263,5 @@ class _Connection(Relay):
         process.send_to_runner(ResponseIntercepted(process.name, claim.fault.fault_index, claim.value))
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
-    def closed(self) -> None:
+    def on_closed(self) -> None:
         self.proxy.remove_connection(self)

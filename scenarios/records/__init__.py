@@ -8,16 +8,13 @@ from __future__ import annotations
 
 from scenarios.records.lines import Line, RecordsDamaged
 from scenarios.records.oracle_result import OracleResult
-from scenarios.records.outcome import Evidence
+from scenarios.records.outcome import Violation
 from scenarios.records.queries import IntentOutcomes, arrived_exactly_once, classify_intents, first_dump_ns
 from scenarios.records.reader import MANUAL_TRIGGER, SIGKILL_STATUS, Pause, Records, RunParams
-
-Violation = Evidence  # two names for one type: a single violation, with the records that prove it
 
 __all__ = [
     "MANUAL_TRIGGER",
     "SIGKILL_STATUS",
-    "Evidence",
     "IntentOutcomes",
     "Line",
     "OracleResult",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.records.outcome import Evidence
+from scenarios.records.outcome import Violation
 
 
 class OracleResult(msgspec.Struct, frozen=True):
@@ -22,7 +22,7 @@ class OracleResult(msgspec.Struct, frozen=True):
         finished: Conditions that show that all work completed.
     """
 
-    violations: tuple[Evidence, ...]
+    violations: tuple[Violation, ...]
     coverage: dict[str, bool]
     metrics: dict[str, int | float] = {}
     fixed: dict[str, bool] = msgspec.field(default_factory=dict, name="cured")

@@ -15,7 +15,7 @@ from msgspec.structs import force_setattr
 from scenarios.records.coverage_labels import keys_to_labels
 
 EVIDENCE_MAX = 50
-Status = Literal["PASS", "FAIL", "VACUOUS", "ERROR"]
+Verdict = Literal["PASS", "FAIL", "VACUOUS", "ERROR"]
 _FAULT_NAMES = {"cut": "partition", "slow": "latency"}
 
 
@@ -38,7 +38,7 @@ def fault_name(fault_type: str) -> str:
     return _FAULT_NAMES.get(fault_type, fault_type)
 
 
-class Evidence(msgspec.Struct, frozen=True):
+class Violation(msgspec.Struct, frozen=True):
     """One violation.
 
     Attributes:
@@ -69,12 +69,12 @@ def _parse_subjects_from_text(text: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(part for word in words for part in (word, *word.replace("@", ":").split(":"))))
 
 
-class Violations(msgspec.Struct, frozen=True):
+class ViolationSummary(msgspec.Struct, frozen=True):
     """The violations of a run. `count` is the total, and `evidence` holds at most the first `EVIDENCE_MAX` of them."""
 
     count: int
     by_rule: dict[str, int]
-    evidence: tuple[Evidence, ...]
+    evidence: tuple[Violation, ...]
 
 
 class UnexpectedExit(msgspec.Struct, frozen=True):
@@ -128,8 +128,8 @@ class Outcome(msgspec.Struct, frozen=True):
     settings: dict[str, str] = msgspec.field(name="toggles")
     seed: int
     scale: float
-    verdict: Status
-    violations: Violations
+    verdict: Verdict
+    violations: ViolationSummary
     coverage: dict[str, bool]
     metrics: dict[str, int | float]
     duration_s: float
@@ -140,7 +140,7 @@ class Outcome(msgspec.Struct, frozen=True):
     unexpected_exits: tuple[UnexpectedExit, ...] = ()
     alerts: tuple[AlertFired, ...] = ()
 
-    def conditions(self) -> dict[str, bool]:
+    def labelled_coverage(self) -> dict[str, bool]:
         """Return `coverage` with the labels that people read instead of the stored keys."""
         return keys_to_labels(self.slug, self.coverage)
 
@@ -168,5 +168,5 @@ def outcome_without_run(
 ) -> Outcome:
     """Return the ERROR outcome of a run whose servers were unusable. It has no directory and no records."""
     return Outcome(
-        slug, variant, settings, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", error=error
+        slug, variant, settings, seed, scale, "ERROR", ViolationSummary(0, {}, ()), {}, {}, 0.0, run_dir="", error=error
     )

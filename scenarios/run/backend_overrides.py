@@ -21,7 +21,9 @@ from scenarios.spec.backends import Backend
 BackendOverrides = Mapping[str, tuple[str, ...]]
 
 
-def check_urls(backends: Mapping[str, Backend], overrides: BackendOverrides, slug: str) -> dict[str, tuple[str, ...]]:
+def parse_backend_overrides(
+    backends: Mapping[str, Backend], overrides: BackendOverrides, slug: str
+) -> dict[str, tuple[str, ...]]:
     """Validate the overrides, and return each one as either one normalized URL per server or a program name.
 
     Raise `UsageError` for a malformed URL or an unknown backend. URLs may contain passwords, so errors never quote

@@ -23,7 +23,7 @@ from scenarios.run.backend_overrides import BackendOverrides, check_packages, su
 from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.faults import LINK_FAULTS, Fault
-from scenarios.spec.link_targets import crossing_pairs, parse_link_target
+from scenarios.spec.link_targets import parse_link_target, selected_links
 from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec
 from scenarios.spec.settings import condition_holds
 
@@ -161,4 +161,4 @@ def _targets_servers(fault: Fault, backend_name: str, servers: tuple[str, ...]) 
         return not {*resolve_target(fault.target)}.isdisjoint(servers)
     link_target = parse_link_target(fault.target)
     assert link_target is not None, "the spec was validated"
-    return any(a in servers and b in servers for a, b in crossing_pairs(link_target, resolve_target))
+    return any(a in servers and b in servers for a, b in selected_links(link_target, resolve_target))

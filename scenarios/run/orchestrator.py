@@ -48,7 +48,7 @@ from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
 from scenarios.spec.settings import with_live_setting
-from scenarios.watch.messages import FREEZE, GO, RESUME
+from scenarios.watch.messages import FREEZE, RESUME, START_WORKLOAD
 
 READY_TIMEOUT_S = 30.0
 _PROCESS_ENTRY_POINT = "scenarios.kit.process:run"
@@ -331,7 +331,7 @@ class Orchestrator:
         """Execute a command line and return the response text. Raise `UsageError` if it is rejected."""
         if self._ending:
             raise UsageError("the run has finished")
-        if text == GO:
+        if text == START_WORKLOAD:
             self._awaiting_go = False
             self._state_changed.set()
             return "workload started"
@@ -393,7 +393,7 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_go(self) -> None:
-        """Wait for `GO` if the plan requires it. There is no timeout, but the run ends if the UI detaches."""
+        """Wait without a timeout for `START_WORKLOAD`, if the plan requires it. The run ends if the UI detaches."""
         if self._awaiting_go:
             self._record_phase("waiting")
         await self._wait_while(lambda: self._awaiting_go)
@@ -444,11 +444,11 @@ class Orchestrator:
                 self._armed.add(f"{failpoint}@{name}")
             case control.Traced(name=name, event=event):
                 self._handle_trace_event(event, name)
-            case control.FailpointFired(name=name, step=step, value=value):
+            case control.FailpointFired(name=name, fault_index=step, operation_id=value):
                 self._timeline.on_failpoint(name, step, value)
             case control.RulesApplied(name=name, version=version):
                 self._timeline.on_rules_applied(name, version)
-            case control.ResponseIntercepted(step=step, value=value):
+            case control.ResponseIntercepted(fault_index=step, operation_id=value):
                 self._timeline.on_response_fault(step, value)
             case control.Done(name=name):
                 self._done.add(name)

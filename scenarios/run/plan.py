@@ -11,7 +11,7 @@ import msgspec
 from scenarios.catalog import Incident
 from scenarios.packs.code import process_module
 from scenarios.records import RunParams
-from scenarios.run.backend_overrides import BackendOverrides, check_urls
+from scenarios.run.backend_overrides import BackendOverrides, parse_backend_overrides
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
 from scenarios.spec.faults import failpoints_of
 from scenarios.spec.model import IncidentSpec
@@ -52,7 +52,7 @@ def plan_run(incident: Incident, options: RunOptions, seed: int, *, has_ui: bool
     """Plan a run. Raise `UsageError` for invalid options."""
     spec = incident.spec
     settings = resolve_settings(spec, options.variant, options.settings)
-    overrides = check_urls(spec.backends, options.backends, spec.slug)
+    overrides = parse_backend_overrides(spec.backends, options.backends, spec.slug)
     check_external_servers(spec, settings, overrides)
     if options.is_manual and options.answers is None:
         check_servers_can_freeze(spec, settings, overrides)

@@ -68,12 +68,12 @@ class PeerLinkInjector:
 
     def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         self._tasks.create_task(
-            self._apply_and_confirm(version, tuple(rule.fault for _, rule in sorted(rules.items())))
+            self._apply_and_confirm(version, tuple(rule.impairment for _, rule in sorted(rules.items())))
         )
 
     async def _apply_and_confirm(self, version: int, links: tuple[LinkFault, ...]) -> None:
         try:
-            await self._group.apply(links)
+            await self._group.apply_link_faults(links)
         except EnvironmentFailed as error:
             self._on_failed(str(error))
         else:
@@ -248,7 +248,7 @@ def prepare_servers(
             registry=groups[backend.registry].urls
             if backend.registry in groups
             else overrides.get(backend.registry, ()),
-            clock=clock_path,
+            clock_path=clock_path,
         )
         groups[name] = kinds[name].prepare(spec, trace)
     return Servers(

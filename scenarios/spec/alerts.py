@@ -43,14 +43,14 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     expression: str = msgspec.field(name="is")
     when: str
     lasting_s: float = 0.0
-    against: str = msgspec.field(default="", name="against")
+    compare_to: str = msgspec.field(default="", name="against")
     message: str = msgspec.field(default="current value: {value}", name="say")
-    formerly: tuple[str, ...] = msgspec.field(default=(), name="formerly")
+    former_names: tuple[str, ...] = msgspec.field(default=(), name="formerly")
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
         """Return the value of this alert's expression in a healthy run, or None if `stored` does not have it."""
         # The keys of `stored` are metric expressions. Files from earlier releases use alert names instead.
-        return next((stored[key] for key in (self.expression, *self.formerly, self.name) if key in stored), None)
+        return next((stored[key] for key in (self.expression, *self.former_names, self.name) if key in stored), None)
 
 
 def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator[str]:
@@ -63,8 +63,11 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
     yield from expression_errors(f"{key}.is", alert.expression, processes)
     if not COMPARISON.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
         yield f"{key}.when: expected a comparison with a number such as '> 1', not {alert.when!r}"
-    if alert.against not in ("", "baseline", "quiet"):
-        yield f"{key}.against: invalid value {alert.against!r}; use 'baseline' to compare with the baseline, or omit it"
+    if alert.compare_to not in ("", "baseline", "quiet"):
+        yield (
+            f"{key}.against: invalid value {alert.compare_to!r}; "
+            "use 'baseline' to compare with the baseline, or omit it"
+        )
     if alert.lasting_s < 0:
         yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
     for name in _PLACEHOLDER.findall(alert.message):

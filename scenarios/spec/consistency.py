@@ -86,8 +86,8 @@ def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:
     if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
         actual = list(info.typical_durations_s)
         yield f"scenario.usual_s: expected two run times (broken, fixed) between 0 and `duration_s`, not {actual}"
-    if not 0.1 <= info.exact_scale <= 100:
-        yield f"scenario.exact_scale: expected 0.1 to 100, not {info.exact_scale:g}"
+    if not 0.1 <= info.original_time_scale <= 100:
+        yield f"scenario.exact_scale: expected 0.1 to 100, not {info.original_time_scale:g}"
     if not 0 <= info.core_share <= 1:
         yield f"scenario.core_share: expected 0 to 1, not {info.core_share:g}"
 

@@ -66,10 +66,10 @@ class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     """
 
     title: str
-    column: str = msgspec.field(default="", name="column")
-    counter: str = msgspec.field(default="", name="counter")
-    show: Literal["bad", "sum", "distinct"] = msgspec.field(default="bad", name="show")
-    seconds: bool = msgspec.field(default=False, name="seconds")
+    dashboard_column: str = msgspec.field(default="", name="column")
+    dashboard_counter: str = msgspec.field(default="", name="counter")
+    aggregate: Literal["bad", "sum", "distinct"] = msgspec.field(default="bad", name="show")
+    is_seconds: bool = msgspec.field(default=False, name="seconds")
 
 
 class Caption(SpecTable, frozen=True, kw_only=True):
@@ -100,26 +100,26 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
         scale: The factor by which the run is slowed down, so that the audience can read each caption.
     """
 
-    headline: str = msgspec.field(name="headline")
+    summary: str = msgspec.field(name="headline")
     question: str
-    right: str = msgspec.field(name="right")
-    wrong: tuple[str, ...] = msgspec.field(name="wrong")
+    correct_answer: str = msgspec.field(name="right")
+    wrong_answers: tuple[str, ...] = msgspec.field(name="wrong")
     scale: float = 1.0
-    counter: HeadlineNumber = msgspec.field(name="counter")
+    headline_number: HeadlineNumber = msgspec.field(name="counter")
     captions: tuple[Caption, ...] = msgspec.field(default=(), name="say")
 
 
 def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of `[demo]`. `processes` includes the backend servers."""
-    yield from _headline_number_errors(demo.counter, view)
-    if not 1 <= len(demo.wrong) <= ANSWERS_MAX - 1:
-        yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} wrong answers, got {len(demo.wrong)}"
+    yield from _headline_number_errors(demo.headline_number, view)
+    if not 1 <= len(demo.wrong_answers) <= ANSWERS_MAX - 1:
+        yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} wrong answers, got {len(demo.wrong_answers)}"
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.captions):
         if _RECORD_SOURCE.match(caption.trigger):
             yield from source_errors(f"demo.say[{i}].on", caption.trigger, processes)
-        elif not (caption.trigger in TRIGGERS or COMPARISON.match(counter_comparison(caption.trigger))):
+        elif not (caption.trigger in TRIGGERS or COMPARISON.match(headline_number_test(caption.trigger))):
             suggestion = did_you_mean(caption.trigger, [*map(documented_value, TRIGGERS)])
             yield f"demo.say[{i}].on: unknown trigger {caption.trigger!r}{suggestion}"
         for name in _PLACEHOLDER.findall(caption.text):
@@ -128,21 +128,21 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
                 yield f"demo.say[{i}].says: unknown placeholder {{{name}}}; expected {expected}"
 
 
-def counter_comparison(trigger: str) -> str:
+def headline_number_test(trigger: str) -> str:
     """Return the test in a caption trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
     return trigger.removeprefix(_COUNTER_PREFIX) if trigger.startswith(_COUNTER_PREFIX) else ""
 
 
 def _headline_number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
-    if bool(number.column) == bool(number.counter):
+    if bool(number.dashboard_column) == bool(number.dashboard_counter):
         yield "demo.counter: set either the `column` key or the `counter` key, but not both"
         return
-    part = "column" if number.column else "counter"
-    title = number.column or number.counter
-    candidates = view.column if number.column else view.counter
+    part = "column" if number.dashboard_column else "counter"
+    title = number.dashboard_column or number.dashboard_counter
+    candidates = view.columns if number.dashboard_column else view.counters
     found = next((candidate for candidate in candidates if candidate.title == title), None)
     if found is None:
         titles = [candidate.title for candidate in candidates]
         yield f"demo.counter.{part}: {title!r} is not the title of a {part} in [view]{did_you_mean(title, titles)}"
-    elif number.column and number.show == "bad" and not (found.bad or found.same_as):
+    elif number.dashboard_column and number.aggregate == "bad" and not (found.bad or found.same_as):
         yield f"demo.counter.column: cannot count failing rows: column {title!r} sets neither `bad` nor `same_as`"

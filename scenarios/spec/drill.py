@@ -30,7 +30,7 @@ class ServedMetric(SpecTable, frozen=True):
     """The `[drill.served]` table: a metric of the service's useful work, and its value in the fixed variant."""
 
     expression: str = msgspec.field(name="is")
-    fixed: float = msgspec.field(name="cured")
+    fixed_variant_value: float = msgspec.field(name="cured")
 
 
 class Component(SpecTable, frozen=True, kw_only=True):
@@ -140,14 +140,14 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     hints: tuple[str, ...] = ()
     lesson: str = ""
     reference: str = ""
-    target_detect_s: float = msgspec.field(default=30.0, name="par_detect_s")
+    target_ack_s: float = msgspec.field(default=30.0, name="par_detect_s")
     target_recover_s: float = msgspec.field(default=60.0, name="par_recover_s")
     service: ServiceOverview | None = None
     trigger: str = ""
     severity: Literal[1, 2, 3] = 2
     impact: ImpactUnit | None = None
-    evidence: tuple[EvidenceRule, ...] = msgspec.field(default=(), name="evidence")
-    cited_evidence: bool = msgspec.field(default=True, name="cited_evidence")
+    evidence_rules: tuple[EvidenceRule, ...] = msgspec.field(default=(), name="evidence")
+    accepts_cited_records: bool = msgspec.field(default=True, name="cited_evidence")
     detail: DetailQuestion | None = None
     action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
 
@@ -156,7 +156,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         """The diagnosis that is the true root cause."""
         return next(diagnosis for diagnosis in self.diagnoses if diagnosis.right)
 
-    def completed(self) -> DrillSpec:
+    def with_both_diagnosis_forms(self) -> DrillSpec:
         """Return a copy that has the diagnoses in both forms: as `diagnoses`, and as `right` and `wrong`."""
         if not self.diagnoses and not self.right:  # the spec has no drill
             return self
@@ -179,22 +179,22 @@ def drill_errors(
         yield from alert_errors(f"drill.alert[{i}]", alert, processes)
     if drill.served is not None:
         yield from expression_errors("drill.served.is", drill.served.expression, processes)
-        if drill.served.fixed <= 0:
-            yield f"drill.served.cured: expected a positive number, not {drill.served.fixed:g}"
-    for key, target_s in (("par_detect_s", drill.target_detect_s), ("par_recover_s", drill.target_recover_s)):
+        if drill.served.fixed_variant_value <= 0:
+            yield f"drill.served.cured: expected a positive number, not {drill.served.fixed_variant_value:g}"
+    for key, target_s in (("par_detect_s", drill.target_ack_s), ("par_recover_s", drill.target_recover_s)):
         if target_s <= 0:
             yield f"drill.{key}: expected a positive number, not {target_s:g}"
     if drill.service is not None:
         yield from _service_errors(drill.service, processes)
     if drill.impact is not None:
         yield from _impact_errors(drill.impact, processes)
-    for i, rule in enumerate(drill.evidence):
+    for i, rule in enumerate(drill.evidence_rules):
         yield from evidence_errors(f"drill.evidence[{i}]", rule, processes)
     if drill.detail is not None:
         yield from detail_errors(drill.detail, drill.baseline_variant, processes)
     for i, item in enumerate(drill.action_items):
         yield from _action_item_errors(f"drill.action_item[{i}]", item, valid_assignments)
-    if not drill.cited_evidence and not drill.evidence:
+    if not drill.accepts_cited_records and not drill.evidence_rules:
         yield "drill.cited_evidence: false requires at least one [[drill.evidence]] table"
 
 

@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from scenarios.spec.expressions import conditioned_source_errors
+from scenarios.spec.expressions import filtered_source_errors
 from scenarios.spec.parts import SpecTable, empty_text_errors, unknown_value_error
 
 FAULTED: Final = "faulted"  # see `EvidenceRule.gap_process`
@@ -33,13 +33,13 @@ class RecordSelection(SpecTable, frozen=True, kw_only=True):
     """
 
     source: str = msgspec.field(default="", name="of")
-    violating: str = msgspec.field(default="", name="violating")
-    faulted: str = msgspec.field(default="", name="faulted")
-    cited: bool = msgspec.field(default=False, name="cited")
+    subject_field: str = msgspec.field(default="", name="violating")
+    faulted_process_field: str = msgspec.field(default="", name="faulted")
+    only_cited: bool = msgspec.field(default=False, name="cited")
     when: Literal["always", "workload", "before_fault", "during_fault", "after_fault"] = "always"
     first: int = 0
     last: int = 0
-    per: str = msgspec.field(default="", name="per")
+    per_field: str = msgspec.field(default="", name="per")
 
 
 class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
@@ -51,7 +51,7 @@ class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
         shows: What the selected records show, for the review after the drill.
     """
 
-    gap: str = msgspec.field(default="", name="gap")
+    gap_process: str = msgspec.field(default="", name="gap")
     shows: str = ""
 
 
@@ -73,7 +73,7 @@ class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
 
     question: str
     field: str = "process"
-    answer: Literal["subject", "faulted", "link", "release"] = msgspec.field(default="subject", name="answer")
+    answer_kind: Literal["subject", "faulted", "link", "release"] = msgspec.field(default="subject", name="answer")
     rule: str = ""
 
 
@@ -83,30 +83,30 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
             if getattr(selection, option.name) != option.default:
                 yield f"{key}.{option.encode_name}: applies only to the records of `of`; add `of` or remove this key"
         return
-    yield from conditioned_source_errors(f"{key}.of", selection.source, processes)
+    yield from filtered_source_errors(f"{key}.of", selection.source, processes)
     for name, count in (("first", selection.first), ("last", selection.last)):
         if count < 0:
             yield f"{key}.{name}: expected a positive number, not {count}"
-    if selection.per and not (selection.first or selection.last):
+    if selection.per_field and not (selection.first or selection.last):
         yield f"{key}.per: applies only to `first` and `last`; add one of them or remove this key"
 
 
 def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
-    if bool(rule.source) == bool(rule.gap):
+    if bool(rule.source) == bool(rule.gap_process):
         yield f"{key}: expected exactly one of the keys `of` and `gap`"
-    if rule.gap and rule.gap not in (FAULTED, *processes):
-        yield unknown_value_error(f"{key}.gap", "process", rule.gap, (FAULTED, *processes))
+    if rule.gap_process and rule.gap_process not in (FAULTED, *processes):
+        yield unknown_value_error(f"{key}.gap", "process", rule.gap_process, (FAULTED, *processes))
     yield from _selection_errors(key, rule, processes)
 
 
 def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
     yield from empty_text_errors("drill.detail.question", detail.question)
     yield from _selection_errors("drill.detail", detail, processes)
-    if detail.source and detail.answer != "subject":
+    if detail.source and detail.answer_kind != "subject":
         yield "drill.detail.answer: cannot be combined with `of`; remove one of them"
     if not detail.source and detail.field != "process":
         yield "drill.detail.field: applies only to the records of `of`; add `of` or remove this key"
-    if detail.rule and (detail.source or detail.answer != "subject"):
+    if detail.rule and (detail.source or detail.answer_kind != "subject"):
         yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
-    if detail.answer == "release" and baseline_variant == "broken":
+    if detail.answer_kind == "release" and baseline_variant == "broken":
         yield 'drill.detail.answer: "release" requires an incident triggered by a release; set baseline = "fixed"'

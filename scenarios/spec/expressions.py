@@ -67,7 +67,7 @@ class Condition(msgspec.Struct, frozen=True):
     test: str
 
 
-class ConditionedSource(msgspec.Struct, frozen=True):
+class FilteredSource(msgspec.Struct, frozen=True):
     """A record source with the conditions of its `where` clause, such as `ledger:refused where left > 0`."""
 
     source: Source
@@ -86,10 +86,10 @@ class Term(msgspec.Struct, frozen=True):
     """
 
     function: str
-    of: ConditionedSource
+    source: FilteredSource
     field: str = ""
-    by: tuple[str, ...] = ()
-    others: tuple[ConditionedSource, ...] = ()
+    group_by: tuple[str, ...] = ()
+    other_sources: tuple[FilteredSource, ...] = ()
     after_s: float = 0.0
 
 
@@ -104,13 +104,13 @@ def _parse_term(text: str) -> Term:
     groups = match.groupdict()
     by = groups.get("by") or ""
     others = tuple(
-        ConditionedSource(parse_source(source_text))
+        FilteredSource(parse_source(source_text))
         for source_text in (groups.get("other") or "").split(",")
         if source_text
     )
     return Term(
         text.partition(" ")[0],
-        parse_conditioned_source(groups["of"]),
+        parse_filtered_source(groups["of"]),
         groups.get("field") or "",
         tuple(filter(None, by.split(","))),
         others,
@@ -118,11 +118,11 @@ def _parse_term(text: str) -> Term:
     )
 
 
-def parse_conditioned_source(text: str) -> ConditionedSource:
+def parse_filtered_source(text: str) -> FilteredSource:
     """Parse a validated record source with an optional `where` clause."""
     source, _, conditions = text.partition(" where ")
     found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
-    return ConditionedSource(
+    return FilteredSource(
         parse_source(source),
         tuple(Condition(match[1], f"{'==' if match[2] == '=' else match[2]} {match[3]}") for match in found if match),
     )
@@ -140,12 +140,12 @@ def _term_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[st
     if match is None:
         yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_FUNCTION_PATTERNS)})"
         return
-    yield from conditioned_source_errors(key, match["of"], processes)
+    yield from filtered_source_errors(key, match["of"], processes)
     for source_text in filter(None, (match.groupdict().get("other") or "").split(",")):
         yield from source_errors(key, source_text, processes)
 
 
-def conditioned_source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
+def filtered_source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of a record source with an optional `where` clause."""
     source, _, conditions = text.partition(" where ")
     yield from source_errors(key, source, processes)

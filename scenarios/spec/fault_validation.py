@@ -14,7 +14,7 @@ import msgspec
 
 from scenarios.spec.aliases import documented_value
 from scenarios.spec.faults import FAILPOINT_FAULTS, LINK_FAULTS, RESPONSE_FAULTS, Fault, FaultType
-from scenarios.spec.link_targets import crossing_pairs, parse_link_target, parse_one_way_link
+from scenarios.spec.link_targets import parse_link_target, parse_one_way_link, selected_links
 from scenarios.spec.links import LinkSpec, faultable_pairs, plan_proxies
 from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import duration_errors, find_trigger, unknown_setting_error
@@ -138,13 +138,17 @@ def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Ite
         yield f"{key}.after_ms: cannot be used with a failpoint trigger"
     if not at_failpoint and fault.do == "delay":
         yield f"{key}.on: a 'delay' fault requires a failpoint trigger"
-    if not at_failpoint and fault.hold:
+    if not at_failpoint and fault.block_earlier_hits:
         yield f"{key}.hold: requires a failpoint trigger"
-    if fault.hold and fault.hold is not True and not 0 < fault.hold < fault.nth:
-        yield f"{key}.hold: expected `true`, or a number less than `nth` ({fault.nth}), not {fault.hold}"
+    if (
+        fault.block_earlier_hits
+        and fault.block_earlier_hits is not True
+        and not 0 < fault.block_earlier_hits < fault.nth
+    ):
+        yield f"{key}.hold: expected `true`, or a number less than `nth` ({fault.nth}), not {fault.block_earlier_hits}"
     if not at_failpoint and fault.where and fault.do not in RESPONSE_FAULTS:
         yield f"{key}.where: requires a failpoint trigger, unless the fault is 'drop_response' or 'hold_response'"
-    for name, number in (("nth", fault.nth), ("hits", fault.hits)):
+    for name, number in (("nth", fault.nth), ("hits", fault.times_per_value)):
         if number < 1:
             yield f"{key}.{name}: expected 1 or more, not {number}"
 
@@ -165,7 +169,11 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
         yield f"{key}.where: must list exactly one field, with at least one value to match"
     if fault.where and fault.nth > 1:
         yield f"{key}.nth: must be 1 when `where` is set, not {fault.nth}"
-    if fault.do in _SIGNAL_FAULTS and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
+    if (
+        fault.do in _SIGNAL_FAULTS
+        and fault.where
+        and (fault.times_per_value, *map(len, fault.where.values())) != (1, 1)
+    ):
         yield f"{key}.where: expected one value and `hits = 1`, because a {fault.do} fault is injected only once"
     if not 0 <= fault.percent <= 100:
         yield f"{key}.percent: expected 0 to 100, not {fault.percent:g}"
@@ -181,7 +189,7 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
             yield f"{key}: {unknown}"
             return
     proxies = plan_proxies(known.links, known.servers_by_backend)
-    crossing = crossing_pairs(sides, lambda word: known.servers_by_backend.get(word.partition(".")[0], (word,)))
+    crossing = selected_links(sides, lambda word: known.servers_by_backend.get(word.partition(".")[0], (word,)))
     rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
     if fault.do in RESPONSE_FAULTS and parse_one_way_link(fault.target) not in rpc_links:
         yield (

@@ -80,12 +80,12 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     on: str = ""
     at_ms: DurationSpec | None = None
     after_ms: DurationSpec = 0
-    ms: DurationSpec = msgspec.field(default="", name="ms")
+    duration_ms: DurationSpec = msgspec.field(default="", name="ms")
     nth: int = 1
-    hold: bool | int = msgspec.field(default=False, name="hold")
+    block_earlier_hits: bool | int = msgspec.field(default=False, name="hold")
     where: dict[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
     method: str = ""
-    hits: int = msgspec.field(default=1, name="hits")
+    times_per_value: int = msgspec.field(default=1, name="hits")
     in_turn: bool = False
     delay_ms: DurationSpec = ""
     jitter_ms: DurationSpec = ""

@@ -44,7 +44,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
         resets: How many times the link's connections have been reset so far.
     """
 
-    fault: LinkFault
+    impairment: LinkFault
     response_faults: tuple[ResponseFault, ...] = ()
     rejects_connections: bool = False
     resets: int = 0
@@ -81,7 +81,7 @@ def rules_by_link(
         for pair in active.pairs:
             rule = rules.get(pair) or LinkRule(LinkFault(*pair))
             rules[pair] = LinkRule(
-                fault=compose_links(rule.fault, _impairment_on_link(active, pair)),
+                impairment=compose_links(rule.impairment, _impairment_on_link(active, pair)),
                 response_faults=(*rule.response_faults, *([active.response_fault] if active.response_fault else [])),
                 rejects_connections=rule.rejects_connections or active.fault_type == "reset",
                 resets=rule.resets,
@@ -97,5 +97,5 @@ def _impairment_on_link(fault: ActiveNetworkFault, pair: DirectedLink) -> LinkFa
         loss=fault.percent / 100,
         delay_us=round(fault.delay_ms * 1_000),
         jitter_us=round(fault.jitter_ms * 1_000),
-        lease=fault.fault_index + 1,
+        fault_id=fault.fault_index + 1,
     )

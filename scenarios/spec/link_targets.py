@@ -41,7 +41,7 @@ def parse_one_way_link(target: str) -> DirectedLink | None:
     return link_target.groups[0][0], link_target.groups[1][0]
 
 
-def crossing_pairs(link_target: LinkTarget, resolve_target: Callable[[str], Iterable[str]]) -> frozenset[DirectedLink]:
+def selected_links(link_target: LinkTarget, resolve_target: Callable[[str], Iterable[str]]) -> frozenset[DirectedLink]:
     """Return the directed links that a target selects. `resolve_target` expands a name such as `kv` to processes."""
     groups = [{name for word in group for name in resolve_target(word)} for group in link_target.groups]
     forward = {

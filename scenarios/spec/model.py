@@ -19,7 +19,7 @@ from scenarios.spec.links import LinkSpec
 from scenarios.spec.matrix import MatrixSpec
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.processes import ProcessSpec
-from scenarios.spec.view import View, Window
+from scenarios.spec.view import View, VulnerableWindow
 
 Variant = Literal["broken", "canonical"]  # the broken and the fixed variant, as run directories and JSON name them
 Mechanism = str  # the kind of coordination that fails in an incident
@@ -44,14 +44,14 @@ class ScenarioInfo(SpecTable, frozen=True):
     """
 
     slug: str
-    n: int = msgspec.field(default=0, name="n")
+    number: int = msgspec.field(default=0, name="n")
     title: str = ""
     family: str = CUSTOM_FAMILY
     mechanism: Mechanism = ""
     duration_s: float = 60.0
     summary: str = ""
     must_run_alone: bool = msgspec.field(default=False, name="alone")
-    exact_scale: float = msgspec.field(default=1.0, name="exact_scale")
+    original_time_scale: float = msgspec.field(default=1.0, name="exact_scale")
     typical_durations_s: tuple[float, float] = msgspec.field(default=(0.0, 0.0), name="usual_s")
     core_share: float = 0.0
 
@@ -67,14 +67,14 @@ class OriginalReport(SpecTable, frozen=True):
         references: Related incidents and reading.
     """
 
-    issue: str = msgspec.field(default="", name="issue")
-    situation: str = msgspec.field(default="", name="situation")
-    task: str = msgspec.field(default="", name="task")
-    action: str = msgspec.field(default="", name="action")
-    result: str = msgspec.field(default="", name="result")
+    title: str = msgspec.field(default="", name="issue")
+    system: str = msgspec.field(default="", name="situation")
+    goal: str = msgspec.field(default="", name="task")
+    failure: str = msgspec.field(default="", name="action")
+    impact: str = msgspec.field(default="", name="result")
     patterns: tuple[str, ...] = ()
     fixes: tuple[str, ...] = msgspec.field(default=(), name="canonical")
-    real_world: tuple[str, ...] = msgspec.field(default=(), name="real_world")
+    references: tuple[str, ...] = msgspec.field(default=(), name="real_world")
 
 
 class SettingSpec(SpecTable, frozen=True):
@@ -105,7 +105,7 @@ class SettingSpec(SpecTable, frozen=True):
     fixes: tuple[str, ...] = msgspec.field(default=(), name="cures")
     configures_failure: bool = msgspec.field(default=False, name="staged")
     unsupported: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
-    formerly: dict[str, str] = msgspec.field(default_factory=dict, name="formerly")
+    renamed_values: dict[str, str] = msgspec.field(default_factory=dict, name="formerly")
 
     def value_in(self, variant: str) -> str:
         """Return the setting's value in a `Variant`."""
@@ -162,7 +162,7 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     verdict: VerdictRule = VerdictRule()
     observables: tuple[Observable, ...] = msgspec.field(default=(), name="observable")
     view: View = View()
-    window: Window | None = None
+    window: VulnerableWindow | None = None
     errata: tuple[str, ...] = msgspec.field(default=(), name="erratum")
     drill: DrillSpec = DrillSpec()
     demo: DemoSpec | None = None

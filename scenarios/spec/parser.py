@@ -73,7 +73,7 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
     return msgspec.structs.replace(
         spec,
         scenario=msgspec.structs.replace(spec.scenario, title=" ".join(spec.scenario.title.split()) or spec.slug),
-        drill=spec.drill.completed() if spec.has_drill else spec.drill,
+        drill=spec.drill.with_both_diagnosis_forms() if spec.has_drill else spec.drill,
         processes=expand_process_counts(spec.processes),
         faults=expand_in_turn_faults(spec.faults, numbered_process_names(spec)),
     )

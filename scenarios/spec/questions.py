@@ -73,16 +73,19 @@ def build_questions(spec: IncidentSpec) -> Questions:
         ),
     )
     questions = Questions(
-        objective=spec.report.task,
+        objective=spec.report.goal,
         alerts=drill.alert_descriptions or tuple(alert.name for alert in drill.alert_rules),
         causes=_sort_by_hash(causes),
         fixes=_sort_by_hash(fixes),
     )
     if spec.demo is None:
         return questions
-    outcomes = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
+    outcomes = (
+        Answer(spec.demo.correct_answer, right=True),
+        *(Answer(text, right=False) for text in spec.demo.wrong_answers),
+    )
     return msgspec.structs.replace(
-        questions, headline=spec.demo.headline, outcome_question=spec.demo.question, outcomes=_sort_by_hash(outcomes)
+        questions, headline=spec.demo.summary, outcome_question=spec.demo.question, outcomes=_sort_by_hash(outcomes)
     )
 
 

@@ -57,7 +57,7 @@ def parse_setting(spec: IncidentSpec, text: str) -> tuple[str, str]:
     setting = by_name[name]
     if (refused := match_name(value_text, setting.unsupported)) is not None:
         raise UsageError(f"{name}={refused} is not supported: {setting.unsupported[refused]}")
-    value = setting.formerly.get(value_text.strip().lower()) or match_value(value_text, setting.values)
+    value = setting.renamed_values.get(value_text.strip().lower()) or match_value(value_text, setting.values)
     if value is None:
         suggestion = did_you_mean(value_text, setting.values)
         raise UsageError(f"{name}={value_text}: expected one of {', '.join(setting.values)}{suggestion}")

@@ -35,13 +35,13 @@ class Source(msgspec.Struct, frozen=True):
     """
 
     folder: str
-    name: str
+    process: str
     kind: str
 
     def matches_file(self, file: str) -> bool:
         """Return whether this source selects records from a file such as `ledger/payd.jsonl`."""
         folder, _, name = file.partition("/")
-        return folder == self.folder and self.name in ("", name.removesuffix(".jsonl"))
+        return folder == self.folder and self.process in ("", name.removesuffix(".jsonl"))
 
 
 @lru_cache(maxsize=256)
@@ -68,18 +68,18 @@ def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[s
         yield f"{key}: invalid record source {text!r}: unknown process {match[2]!r}{choices}"
 
 
-def kind_of(file: str, line: dict[str, Any]) -> str:
+def kind_of(file: str, record: dict[str, Any]) -> str:
     """Return the kind of a record from `file`, or "" if it has none."""
-    return str(line.get(KIND_FIELD_BY_FOLDER.get(file.partition("/")[0], ""), ""))
+    return str(record.get(KIND_FIELD_BY_FOLDER.get(file.partition("/")[0], ""), ""))
 
 
-def field(line: dict[str, Any], name: str) -> Any:
+def record_field(record: dict[str, Any], name: str) -> Any:
     """Return a field of a record, or None. If the record has an object named `value`, look in that object too."""
     # History records nest their fields in `value`, the payload. Looking there lets a spec use the same field names for
     # histories and ledgers.
-    payload = record_payload(line)
-    if name in line and line[name] is not payload:  # if `value` is the payload, look for `value` inside it
-        return line[name]
+    payload = record_payload(record)
+    if name in record and record[name] is not payload:  # if `value` is the payload, look for `value` inside it
+        return record[name]
     return payload.get(name)
 
 

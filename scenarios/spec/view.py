@@ -33,11 +33,11 @@ class ColumnStage(_ViewTable, frozen=True):
         tested_text: What the column's `bad` and `good` tests apply to, if not `text`. It may have placeholders too.
     """
 
-    of: str = msgspec.field(name="of")
+    source: str = msgspec.field(name="of")
     text: str = msgspec.field(default="", name="says")
     where: dict[str, str] = {}
-    row: str = msgspec.field(default="", name="row")
-    value: str = msgspec.field(default="", name="value")
+    row_field: str = msgspec.field(default="", name="row")
+    tested_text: str = msgspec.field(default="", name="value")
 
 
 class Column(_ViewTable, frozen=True):
@@ -63,17 +63,17 @@ class Column(_ViewTable, frozen=True):
     """
 
     title: str
-    of: str = msgspec.field(default="", name="of")
-    stage: tuple[ColumnStage, ...] = msgspec.field(default=(), name="stage")
+    source: str = msgspec.field(default="", name="of")
+    stages: tuple[ColumnStage, ...] = msgspec.field(default=(), name="stage")
     show: str = "count"
     where: dict[str, str] = {}
-    row: str = msgspec.field(default="", name="row")
+    row_field: str = msgspec.field(default="", name="row")
     # A clearing record must be in a file that `source` selects, and must contain the value that the cell shows.
     until: tuple[str, ...] = ()
     bad: str = ""
     good: str = ""
     same_as: str = ""
-    gauge: float = msgspec.field(default=0.0, name="gauge")
+    gauge_max: float = msgspec.field(default=0.0, name="gauge")
     strip: bool = False
 
 
@@ -104,10 +104,10 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
     """
 
     title: str
-    of: str = msgspec.field(name="of")
+    source: str = msgspec.field(name="of")
     show: str
-    full: float = msgspec.field(name="full")
-    depth: float = msgspec.field(default=0.0, name="depth")
+    y_max: float = msgspec.field(name="full")
+    y_below_zero: float = msgspec.field(default=0.0, name="depth")
     where: dict[str, str] = {}
     bad: str = ""
 
@@ -133,19 +133,19 @@ class View(_ViewTable, frozen=True):
     """
 
     title: str = ""
-    rows: str = msgspec.field(default="", name="rows")
-    workload: str = msgspec.field(default="", name="workload")
+    row_field: str = msgspec.field(default="", name="rows")
+    workload_row_field: str = msgspec.field(default="", name="workload")
     racks: dict[str, tuple[str, ...]] = {}
     ring: tuple[str, ...] = ()
-    tiles: bool = msgspec.field(default=False, name="tiles")
+    as_glyph_grid: bool = msgspec.field(default=False, name="tiles")
     # For collaborative editing. If another column has `show = "words FIELD"`, it is shown as the user's input.
-    texts: str = msgspec.field(default="", name="texts")
-    cells: bool = msgspec.field(default=False, name="cells")
+    diff_column: str = msgspec.field(default="", name="texts")
+    as_boxes: bool = msgspec.field(default=False, name="cells")
     note: str = ""
-    rules: dict[str, str] = msgspec.field(default_factory=dict, name="rules")
-    column: tuple[Column, ...] = msgspec.field(default=(), name="column")
-    counter: tuple[Column, ...] = msgspec.field(default=(), name="counter")
-    curve: tuple[Curve, ...] = msgspec.field(default=(), name="curve")
+    rule_labels: dict[str, str] = msgspec.field(default_factory=dict, name="rules")
+    columns: tuple[Column, ...] = msgspec.field(default=(), name="column")
+    counters: tuple[Column, ...] = msgspec.field(default=(), name="counter")
+    curves: tuple[Curve, ...] = msgspec.field(default=(), name="curve")
 
 
 # Selects the records for a column. A column with stages has one selector per stage; any other column is its own.
@@ -154,10 +154,10 @@ RecordSelector = Column | ColumnStage
 
 def rule_display_name(view: View, rule: str) -> str:
     """Return the name under which violations of `rule` are displayed (see `View.rule_labels`)."""
-    return view.rules.get(rule, rule.replace("_", " "))
+    return view.rule_labels.get(rule, rule.replace("_", " "))
 
 
-class Window(_ViewTable, frozen=True):
+class VulnerableWindow(_ViewTable, frozen=True):
     """The `[window]` table: the period in which `process` is vulnerable to a fault, such as while it holds a lock.
 
     The dashboard shows whether each fault was injected within this period.
@@ -170,4 +170,4 @@ class Window(_ViewTable, frozen=True):
     process: str
     opens: str
     closes: str
-    what: str = msgspec.field(name="what")
+    description: str = msgspec.field(name="what")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from scenarios.spec.sources import field, format_value, parse_source, record_payload
+from scenarios.spec.sources import format_value, parse_source, record_field, record_payload
 from scenarios.spec.view import Column, ColumnStage, Curve, RecordSelector
 
 _FIELD_PLACEHOLDER = re.compile(r"\{(\w+)\}")
@@ -18,21 +18,21 @@ def concerns_file(column: Column, file: str) -> bool:
     """Return whether a column reads any records from `file`."""
     return any(
         parse_source(text).matches_file(file)
-        for text in (*(selector.of for selector in selectors_of(column)), *column.until)
+        for text in (*(selector.source for selector in selectors_of(column)), *column.until)
     )
 
 
 def selectors_of(column: Column) -> tuple[RecordSelector, ...]:
     """Return a column's stages, or the column itself if it has none."""
-    return column.stage or (column,)
+    return column.stages or (column,)
 
 
-def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> RecordSelector | None:
+def matching_selector(column: Column, file: str, kind: str, record: dict[str, Any]) -> RecordSelector | None:
     """Return the column's first selector that matches a record of this `kind`, or None."""
     for selector in selectors_of(column):
-        source = parse_source(selector.of)
+        source = parse_source(selector.source)
         selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)
-        if selected and meets_conditions(selector, line):
+        if selected and meets_conditions(selector, record):
             return selector
     return None
 
@@ -42,26 +42,28 @@ def retracts_value(column: Column, kind: str) -> bool:
     return any(parse_source(text).kind == kind for text in column.until)
 
 
-def stage_text(stage: ColumnStage, line: dict[str, Any]) -> str:
+def stage_text(stage: ColumnStage, record: dict[str, Any]) -> str:
     """Return the stage's text with the record's fields filled in."""
-    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(field(line, name[1])), stage.text)
+    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(record_field(record, name[1])), stage.text)
 
 
 def stage_value(stage: ColumnStage, record: dict[str, Any]) -> str | None:
     """Return the stage's `tested_text` with the record's fields filled in, or None if it has none."""
     return (
-        _FIELD_PLACEHOLDER.sub(lambda name: format_value(field(record, name[1])), stage.value) if stage.value else None
+        _FIELD_PLACEHOLDER.sub(lambda name: format_value(record_field(record, name[1])), stage.tested_text)
+        if stage.tested_text
+        else None
     )
 
 
-def meets_conditions(column: RecordSelector | Curve, line: dict[str, Any]) -> bool:
+def meets_conditions(selector: RecordSelector | Curve, record: dict[str, Any]) -> bool:
     """Return whether a record has all the field values that `selector.where` requires."""
     # Check both the record and its payload, because they can have fields with the same name. For example, every history
     # record has a timestamp called `time`, which would otherwise hide a payload field called `time`.
     return all(
-        format_value(field(line, name)) == wanted
-        or (name in (payload := record_payload(line)) and format_value(payload[name]) == wanted)
-        for name, wanted in column.where.items()
+        format_value(record_field(record, name)) == wanted
+        or (name in (payload := record_payload(record)) and format_value(payload[name]) == wanted)
+        for name, wanted in selector.where.items()
     )
 
 

@@ -16,7 +16,7 @@ from cluster.commands.words import did_you_mean
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
 from scenarios.spec.drill import DrillSpec
-from scenarios.spec.expressions import parse_conditioned_source
+from scenarios.spec.expressions import parse_filtered_source
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, Source, kind_of
 from scenarios.verdict.metrics import evaluate_metric, expression_sources
 
@@ -27,7 +27,7 @@ def unmatched_source_warnings(drill: DrillSpec, outcomes: Iterable[Outcome]) -> 
     for outcome in outcomes:
         recorded.update(_recorded_sources(Records(Path(outcome.run_dir))))
     for key, source in dict.fromkeys(_sources_with_spec_keys(drill)):
-        text = f"{source.folder}/{source.name}:{source.kind}" if source.name else f"{source.folder}:{source.kind}"
+        text = f"{source.folder}/{source.process}:{source.kind}" if source.process else f"{source.folder}:{source.kind}"
         if text not in recorded:
             yield f"{key}: no record in either run matches {text!r}{did_you_mean(text, sorted(recorded))}"
 
@@ -41,11 +41,11 @@ def served_warning(drill: DrillSpec, fixed_run: Outcome, share_min: float) -> st
     if drill.served is None or fixed_run.verdict != "PASS":
         return ""
     measured = evaluate_metric(drill.served.expression, Records(Path(fixed_run.run_dir)))
-    if round(measured / drill.served.fixed, 3) >= share_min:
+    if round(measured / drill.served.fixed_variant_value, 3) >= share_min:
         return ""
     return (
         f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed` "
-        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed` to the measured value"
+        f"({drill.served.fixed_variant_value:g}), so it does not count as a fix; set `fixed` to the measured value"
     )
 
 
@@ -71,9 +71,9 @@ def _sources_with_spec_keys(drill: DrillSpec) -> Iterator[tuple[str, Source]]:
         for source in expression_sources(expression):
             yield key, source
 
-    selections = {f"drill.evidence[{i}]": rule.source for i, rule in enumerate(drill.evidence)}
+    selections = {f"drill.evidence[{i}]": rule.source for i, rule in enumerate(drill.evidence_rules)}
     if drill.detail is not None:
         selections["drill.detail"] = drill.detail.source
     for key, text in selections.items():
         if text:
-            yield key, parse_conditioned_source(text).source
+            yield key, parse_filtered_source(text).source

@@ -35,8 +35,8 @@ def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     info = spec.scenario
     facts = filter(None, (info.family, info.mechanism, f"time limit {info.duration_s:g} s"))
-    if info.n:
-        heading = f"{format_incident_number(info.n)} {info.title}"
+    if info.number:
+        heading = f"{format_incident_number(info.number)} {info.title}"
     else:  # an incident of a pack has no number
         heading = info.slug if info.title == info.slug else f"{info.slug}: {info.title}"
     lines = [heading, f"   {' · '.join(facts)}"]
@@ -88,7 +88,7 @@ def spec_sections(spec: IncidentSpec) -> Sections:
         Section("erratum", "CORRECTIONS TO THE ORIGINAL REPORT", spec.errata),
         Section("telltale", "KEY EVIDENCE", (spec.drill.key_evidence,)),
         Section("lesson", "LESSON", (spec.drill.lesson,)),
-        Section("real_world", "RELATED INCIDENTS", spec.report.real_world),
+        Section("real_world", "RELATED INCIDENTS", spec.report.references),
         Section("reference", "REFERENCES", (spec.drill.reference,)),
     )
     return tuple(
@@ -104,22 +104,22 @@ def spec_to_json(spec: IncidentSpec) -> dict[str, Any]:
     return document
 
 
-def format_report_row(row: IncidentSummary) -> str:
+def format_unimplemented_incident(row: IncidentSummary) -> str:
     """Describe an incident that is not implemented."""
     lines = [
-        f"{row.n:02} {row.report.issue}",
+        f"{row.number:02} {row.report.title}",
         f"   {row.family} · {row.mechanism} · not implemented (description only)",
         "",
     ]
     return "\n".join([*lines, *_original_report_lines(row.report)])
 
 
-def report_row_sections(row: IncidentSummary) -> Sections:
+def unimplemented_incident_sections(row: IncidentSummary) -> Sections:
     """Return the sections of an incident that is not implemented."""
-    return (*_original_report_sections(row.report), Section("real_world", "RELATED INCIDENTS", row.report.real_world))
+    return (*_original_report_sections(row.report), Section("real_world", "RELATED INCIDENTS", row.report.references))
 
 
-def report_row_to_json(row: IncidentSummary) -> dict[str, Any]:
+def unimplemented_incident_to_json(row: IncidentSummary) -> dict[str, Any]:
     document = msgspec.to_builtins(row)
     assert isinstance(document, dict)
     return document | {"built": False}
@@ -130,7 +130,7 @@ def _original_report_lines(report: OriginalReport) -> list[str]:
     for title, points in (
         ("Failure patterns", report.patterns),
         ("Recommended fix", report.fixes),
-        ("Related incidents", report.real_world),
+        ("Related incidents", report.references),
     ):
         lines += _with_title(title, (f"  - {point}" for point in points))
     return lines
@@ -145,7 +145,7 @@ def _original_report_sections(report: OriginalReport) -> Sections:
 
 
 def _narrative_paragraphs(report: OriginalReport) -> tuple[str, ...]:
-    parts = {"System": report.situation, "Goal": report.task, "Failure": report.action, "Impact": report.result}
+    parts = {"System": report.system, "Goal": report.goal, "Failure": report.failure, "Impact": report.impact}
     return tuple(f"{label}: {text}" for label, text in parts.items() if text)
 
 
@@ -190,7 +190,7 @@ def _describe_fault(fault: Fault, series_end: Fault) -> str:
     text += f" (+{_format_duration(fault.delay_ms)})" if fault.delay_ms else ""
     text += f" ({fault.percent:g}%)" if fault.percent else ""
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())
-    text += f" for {_format_duration(fault.ms)}" if fault.ms else ""
+    text += f" for {_format_duration(fault.duration_ms)}" if fault.duration_ms else ""
     text += f", {_describe_trigger(fault, series_end)}"
     return f"{text}{f', only with {fault.when}' if fault.when else ''}{f': {fault.reason}' if fault.reason else ''}"
 

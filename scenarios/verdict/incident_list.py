@@ -25,7 +25,7 @@ def format_incident_list(
             family = row.family
             lines.append(family)
         latest_verdicts = _format_latest_verdicts(entry, latest_by_slug.get(row.slug, {}))
-        lines.append(f"  {format_incident_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
+        lines.append(f"  {format_incident_number(row.number)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
         lines.append(f"     {entry.title}")
         if entry.pack is not None and not entry.error:
             lines.append(f"     {entry.pack}")
@@ -68,7 +68,7 @@ def incident_list_to_json(
     return [
         {
             "slug": entry.row.slug,
-            "n": entry.row.n,
+            "n": entry.row.number,
             "path": str(entry.pack) if entry.pack is not None else None,
             "family": entry.row.family,
             "mechanism": entry.row.mechanism,

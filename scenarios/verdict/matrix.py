@@ -27,7 +27,7 @@ _INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")
 Overrides = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 
 
-class Row(msgspec.Struct, frozen=True):
+class RunResult(msgspec.Struct, frozen=True):
     """The result of one run.
 
     Attributes:
@@ -35,8 +35,8 @@ class Row(msgspec.Struct, frozen=True):
         violations_by_rule: The number of violations of each rule, the most frequent first.
     """
 
-    changed: str = msgspec.field(name="changed")
-    rules: dict[str, int] = msgspec.field(name="rules")
+    run_name: str = msgspec.field(name="changed")
+    violations_by_rule: dict[str, int] = msgspec.field(name="rules")
     outcome: Outcome
 
 
@@ -50,16 +50,16 @@ class Cell(msgspec.Struct, frozen=True):
         verdict: The run's verdict, or "" if the values conflict.
     """
 
-    row: str = msgspec.field(name="row")
-    column: str = msgspec.field(name="column")
-    changed: str = msgspec.field(name="changed")
+    row_value: str = msgspec.field(name="row")
+    column_value: str = msgspec.field(name="column")
+    run_name: str = msgspec.field(name="changed")
     starred: bool
     verdict: str = ""
     violations: int = 0
     metrics: dict[str, int | float] = msgspec.field(default_factory=dict, name="figures")
 
 
-class Table(msgspec.Struct, frozen=True):
+class CrossTable(msgspec.Struct, frozen=True):
     """The results of crossing two settings, with the cells in row-major order.
 
     Attributes:
@@ -68,8 +68,8 @@ class Table(msgspec.Struct, frozen=True):
         footnote: The footnote for the starred cells.
     """
 
-    rows: str = msgspec.field(name="rows")
-    columns: str = msgspec.field(name="columns")
+    row_setting: str = msgspec.field(name="rows")
+    column_setting: str = msgspec.field(name="columns")
     caption: str = msgspec.field(name="says")
     footnote: str = msgspec.field(name="star")
     cells: tuple[Cell, ...]
@@ -78,7 +78,7 @@ class Table(msgspec.Struct, frozen=True):
 # ---- planning
 
 
-def plan_runs(spec: IncidentSpec) -> dict[Overrides, str]:
+def skip_reason_by_run(spec: IncidentSpec) -> dict[Overrides, str]:
     """Return the runs that change one or two settings, each with the reason to skip it, or "" if it can run."""
     single = [(change,) for setting in spec.settings for change in _alternative_assignments(spec, setting.name)]
     both = (
@@ -111,16 +111,16 @@ def _conflict_error(spec: IncidentSpec, settings: Overrides) -> str:
 # ---- results
 
 
-def build_row(run_name: str, outcome: Outcome) -> Row:
+def build_run_result(run_name: str, outcome: Outcome) -> RunResult:
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
-    return Row(run_name, dict(by_count), outcome)
+    return RunResult(run_name, dict(by_count), outcome)
 
 
-def build_table(spec: IncidentSpec, results: Sequence[Row]) -> Table | None:
+def build_table(spec: IncidentSpec, results: Sequence[RunResult]) -> CrossTable | None:
     """Build the cross table, or return None if the spec has no `[matrix]`."""
     if spec.matrix is None:
         return None
-    return Table(
+    return CrossTable(
         spec.matrix.rows,
         spec.matrix.columns,
         " ".join(spec.matrix.caption.split()),
@@ -129,10 +129,10 @@ def build_table(spec: IncidentSpec, results: Sequence[Row]) -> Table | None:
     )
 
 
-def _build_cells(spec: IncidentSpec, results: Sequence[Row]) -> Iterator[Cell]:
+def _build_cells(spec: IncidentSpec, results: Sequence[RunResult]) -> Iterator[Cell]:
     assert spec.matrix is not None
     crossed = spec.matrix
-    outcomes = {result.changed: result.outcome for result in results}
+    outcomes = {result.run_name: result.outcome for result in results}
     values = {setting.name: setting.values for setting in spec.settings}
     broken = spec.variant_settings("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
@@ -150,18 +150,18 @@ def _build_cells(spec: IncidentSpec, results: Sequence[Row]) -> Iterator[Cell]:
 # ---- text output
 
 
-def format_matrix(results: Sequence[Row], skipped: Mapping[str, str], table: Table | None) -> str:
+def format_matrix(results: Sequence[RunResult], skipped: Mapping[str, str], table: CrossTable | None) -> str:
     """Format the results. `skipped` maps the name of each skipped run to the reason.
 
     Runs that change two settings appear only in the table, unless they were inconclusive.
     """
-    table_only = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
-    listed = [run for run in results if run.changed not in table_only or run.outcome.verdict in _INCONCLUSIVE_VERDICTS]
-    width = max(map(len, (*(variant_name(run.changed) for run in listed), *skipped)))
+    table_only = {cell.run_name for cell in table.cells if " " in cell.run_name} if table is not None else set()
+    listed = [run for run in results if run.run_name not in table_only or run.outcome.verdict in _INCONCLUSIVE_VERDICTS]
+    width = max(map(len, (*(variant_name(run.run_name) for run in listed), *skipped)))
     lines = ["Broken variant with one setting changed at a time:"]
     lines.append(f"{'run':<{width}} verdict violations")
     for run in listed:
-        name = variant_name(run.changed)
+        name = variant_name(run.run_name)
         outcome = run.outcome
         lines += _wrap_hanging(
             f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _explain_failure(outcome)
@@ -182,16 +182,16 @@ def _explain_failure(outcome: Outcome) -> str:
     if outcome.verdict == "ERROR":
         return outcome.error
     if outcome.verdict == "VACUOUS":
-        return f"conditions not met: {', '.join(name for name, met in outcome.conditions().items() if not met)}"
+        return f"conditions not met: {', '.join(name for name, met in outcome.labelled_coverage().items() if not met)}"
     return ", ".join(f"{count}{_NBSP}×{_NBSP}{rule.replace(' ', _NBSP)}" for rule, count in violations_by_rule(outcome))
 
 
-def _format_table(table: Table) -> list[str]:
+def _format_table(table: CrossTable) -> list[str]:
     """Format the cross table, with each cell's metrics below its verdict and a dash for conflicting values."""
-    columns = list(dict.fromkeys(cell.column for cell in table.cells))
+    columns = list(dict.fromkeys(cell.column_value for cell in table.cells))
     rows = [table.cells[i : i + len(columns)] for i in range(0, len(table.cells), len(columns))]
-    blocks = {row[0].row: [_format_cell(cell) for cell in row] for row in rows}
-    first = max(map(len, (table.rows, *blocks)))
+    blocks = {row[0].row_value: [_format_cell(cell) for cell in row] for row in rows}
+    first = max(map(len, (table.row_setting, *blocks)))
     width = [
         max(map(len, (column, *(line for block in blocks.values() for line in block[i]))))
         for i, column in enumerate(columns)
@@ -202,7 +202,13 @@ def _format_table(table: Table) -> list[str]:
             (f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))
         ).rstrip()
 
-    lines = ["", *textwrap.wrap(table.caption, _LINE_WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
+    lines = [
+        "",
+        *textwrap.wrap(table.caption, _LINE_WIDTH),
+        "",
+        line("", [table.column_setting]),
+        line(table.row_setting, columns),
+    ]
     for name, cells in blocks.items():
         lines += [line("" if i else name, texts) for i, texts in enumerate(zip_longest(*cells, fillvalue=""))]
     return lines + (

@@ -21,7 +21,7 @@ from scenarios.verdict.term_evaluators import (
     NS_PER_S,
     SourceRecord,
     Value,
-    read_record,
+    wrap_record,
 )
 
 EVALUATION_INTERVAL_NS = 100_000_000
@@ -84,10 +84,10 @@ class AlertEvaluator:
         """Return the value of the metric expression, with durations divided by the run's time scale."""
         return self._expression.value(now_ns)
 
-    def value(self, now_ns: int) -> Value:
+    def tested_value(self, now_ns: int) -> Value:
         """Return the value that the rule tests: the metric, or its percent change from the baseline."""
         value = self.metric_value(now_ns)
-        if value is None or not self.alert.against:
+        if value is None or not self.alert.compare_to:
             return value
         return None if not self._baseline else 100 * (value - self._baseline) / self._baseline
 
@@ -96,9 +96,9 @@ class AlertEvaluator:
 
         A rule that compares against a baseline is evaluated only at the end of the workload (`is_workload_over`).
         """
-        if self.alert.against and not is_workload_over:
+        if self.alert.compare_to and not is_workload_over:
             return None
-        value = self.latest = self.value(now_ns)
+        value = self.latest = self.tested_value(now_ns)
         if self.fired is not None or value is None or not evaluate_test(self.alert.when, value):
             self._since_ns = 0
             return None
@@ -118,7 +118,7 @@ def format_message(alert: Alert, value: float) -> str:
 def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
     """Return the alerts that fired during a finished run, in time order. Rules that need a baseline are skipped."""
     try:
-        evaluators = replay_alerts([alert for alert in alerts if not alert.against], records)
+        evaluators = replay_alerts([alert for alert in alerts if not alert.compare_to], records)
     except RecordsDamaged:
         return ()  # the verdict reports the damage
     return tuple(
@@ -139,7 +139,7 @@ def evaluate_metric(expression: str, records: Records) -> float:
 
 def expression_sources(expression: str) -> list[Source]:
     """Return the record sources that a metric expression reads."""
-    return [of.source for term in parse_terms(expression) for of in (term.of, *term.others)]
+    return [of.source for term in parse_terms(expression) for of in (term.source, *term.other_sources)]
 
 
 def sample_metric(
@@ -191,5 +191,5 @@ def _merge_records_by_time(records: Records, sources: Iterable[Source]) -> Itera
 
 
 def _read_sorted_records(records: Records, folder: str, process: str) -> Iterator[SourceRecord]:
-    found = (read_record(folder, process, line.data) for line in records.process_records(folder, process))
+    found = (wrap_record(folder, process, line.data) for line in records.process_records(folder, process))
     return iter(sorted(found, key=lambda record: record.at_ns))

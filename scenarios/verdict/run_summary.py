@@ -39,7 +39,7 @@ def format_run(outcome: Outcome) -> str:
         lines.append(f"    {evidence.text}   [{', '.join(evidence.records)}]")
     if (more := outcome.violations.count - _VIOLATIONS_SHOWN_MAX) > 0:
         lines.append(f"    … and {more} more")
-    lines += [f"  {_CHECK_MARKS[met]} {name}" for name, met in outcome.conditions().items()]
+    lines += [f"  {_CHECK_MARKS[met]} {name}" for name, met in outcome.labelled_coverage().items()]
     if outcome.metrics:
         lines.append(f"  metrics: {'  '.join(f'{name} {value:g}' for name, value in outcome.metrics.items())}")
     lines.append(f"  records: {outcome.run_dir}")

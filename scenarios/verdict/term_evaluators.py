@@ -14,8 +14,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.spec.expressions import ConditionedSource, Term
-from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, evaluate_test, field, format_value
+from scenarios.spec.expressions import FilteredSource, Term
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, evaluate_test, format_value, record_field
 
 NS_PER_S = 1_000_000_000
 Value = float | None  # a metric's value, or None while it is undefined
@@ -31,19 +31,21 @@ class SourceRecord(msgspec.Struct, frozen=True):
     line: dict[str, Any]
 
 
-def read_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord:
+def wrap_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord:
     """Wrap a decoded line of a process's ledger, history or trace."""
     return SourceRecord(
         line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KIND_FIELD_BY_FOLDER[folder], "")), line
     )
 
 
-def matches_source(conditioned: ConditionedSource, record: SourceRecord) -> bool:
+def matches_source(conditioned: FilteredSource, record: SourceRecord) -> bool:
     """Return whether a record belongs to a source and meets its conditions."""
     source = conditioned.source
-    if (source.folder, source.kind) != (record.folder, record.kind) or source.name not in ("", record.process):
+    if (source.folder, source.kind) != (record.folder, record.kind) or source.process not in ("", record.process):
         return False
-    return all(evaluate_test(condition.test, field(record.line, condition.field)) for condition in conditioned.where)
+    return all(
+        evaluate_test(condition.test, record_field(record.line, condition.field)) for condition in conditioned.where
+    )
 
 
 class TermEvaluator:
@@ -55,9 +57,9 @@ class TermEvaluator:
 
     def add(self, record: SourceRecord) -> None:
         """Pass a record to `add_main` or `add_other` if it belongs to one of the term's sources."""
-        if matches_source(self.term.of, record):
+        if matches_source(self.term.source, record):
             self.add_main(record)
-        for other in self.term.others:
+        for other in self.term.other_sources:
             if matches_source(other, record):
                 self.add_other(record)
 
@@ -75,7 +77,7 @@ class TermEvaluator:
 
     def group_key(self, record: SourceRecord) -> str:
         """Return the record's group: its values of the fields that the term groups by (`Term.group_by`)."""
-        return " ".join(format_value(field(record.line, name)) for name in self.term.by)
+        return " ".join(format_value(record_field(record.line, name)) for name in self.term.group_by)
 
 
 class _RunningTotals(TermEvaluator):
@@ -98,7 +100,7 @@ class _RunningTotals(TermEvaluator):
     def add_main(self, record: SourceRecord) -> None:
         self.count += 1
         self.last_ns = max(self.last_ns, record.at_ns)
-        found = field(record.line, self.term.field) if self.term.field else None
+        found = record_field(record.line, self.term.field) if self.term.field else None
         if isinstance(found, int | float):
             self.sum += found
             self.newest = found
@@ -143,11 +145,11 @@ class _Disagreements(TermEvaluator):
         self.newest: dict[str, dict[str, str]] = defaultdict(dict)
 
     def add_main(self, record: SourceRecord) -> None:
-        found = field(record.line, self.term.field)
+        found = record_field(record.line, self.term.field)
         # A value belongs to the process that wrote the record, unless the record names another process in a field
         # called "by".
-        self.newest[self.group_key(record)][format_value(field(record.line, "by") or record.process)] = format_value(
-            found
+        self.newest[self.group_key(record)][format_value(record_field(record.line, "by") or record.process)] = (
+            format_value(found)
         )
 
     def value(self, now_ns: int) -> Value:
@@ -196,12 +198,12 @@ class _StaleReads(TermEvaluator):
         super().add(record)
 
     def add_main(self, record: SourceRecord) -> None:
-        found = field(record.line, self.term.field)
+        found = record_field(record.line, self.term.field)
         known = self.known_at_request.pop((record.process, record.line.get("index")), self.known)
         self.count += isinstance(found, int | float) and found < known.get(self.group_key(record), found)
 
     def add_other(self, record: SourceRecord) -> None:
-        found = field(record.line, self.term.field)
+        found = record_field(record.line, self.term.field)
         if isinstance(found, int | float):
             self.known[self.group_key(record)] = max(found, self.known.get(self.group_key(record), found))
 

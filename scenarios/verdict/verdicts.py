@@ -29,7 +29,7 @@ from scenarios.packs.code import OracleFailed
 from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
 from scenarios.records.coverage_labels import labels_to_keys
-from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations
+from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, UnexpectedExit, Verdict, ViolationSummary
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
 from scenarios.verdict.metrics import find_fired_alerts
@@ -90,7 +90,7 @@ def compute_verdict(
     )
 
 
-def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str) -> Status:
+def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str) -> Verdict:
     """Choose the verdict by the rules in the module docstring."""
     if error:
         return "ERROR"
@@ -101,9 +101,9 @@ def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str
     return "PASS" if all(oracle_result.fixed.values()) and all(oracle_result.finished.values()) else "VACUOUS"
 
 
-def _summarize_violations(oracle_result: OracleResult) -> Violations:
+def _summarize_violations(oracle_result: OracleResult) -> ViolationSummary:
     by_rule = dict(Counter(evidence.rule for evidence in oracle_result.violations))
-    return Violations(len(oracle_result.violations), by_rule, oracle_result.violations[:EVIDENCE_MAX])
+    return ViolationSummary(len(oracle_result.violations), by_rule, oracle_result.violations[:EVIDENCE_MAX])
 
 
 def write_verdict(run_dir: Path, outcome: Outcome) -> None:
@@ -167,7 +167,7 @@ def _verify_run_dir(run_dir: Path, slug: str) -> Outcome:
             seed=original.seed,
             scale=original.scale,
             verdict="ERROR",
-            violations=Violations(0, {}, ()),
+            violations=ViolationSummary(0, {}, ()),
             coverage={},
             metrics={},
             duration_s=original.duration_s,

@@ -7,7 +7,7 @@ The incident spec fills a cell in one of two ways (`scenarios.spec.view`):
 
 from __future__ import annotations
 
-from scenarios.spec.sources import field, format_value
+from scenarios.spec.sources import format_value, record_field
 from scenarios.spec.view import Column, ColumnStage
 from scenarios.spec.view_matching import parse_show, retracts_value, stage_text, stage_value
 from scenarios.watch.messages import Record, record_time_ns
@@ -24,7 +24,7 @@ def update_cell(previous: Cell | None, definition: Column | ColumnStage, kind: s
     if isinstance(definition, ColumnStage):
         if previous is not None and at_ns < previous.at_ns:
             return previous
-        return Cell(stage_text(definition, record), at_ns, code=stage_value(definition, record))
+        return Cell(stage_text(definition, record), at_ns, status_code=stage_value(definition, record))
     if retracts_value(definition, kind):
         return _clear_if_retracted(previous, definition, record, at_ns)
     return _aggregate(previous, definition, record, at_ns)
@@ -38,10 +38,10 @@ def _aggregate(previous: Cell | None, column: Column, record: Record, at_ns: int
     if function == "count":
         return Cell((old or 0) + 1, newest_ns)
     if function == "repeats":
-        values = format_value([field(record, field_name) for field_name in name.split()])
+        values = format_value([record_field(record, field_name) for field_name in name.split()])
         known = previous.seen_values if previous is not None else frozenset()
         return Cell((old or 0) + (values in known), newest_ns, known | {values})
-    value = field(record, name)
+    value = record_field(record, name)
     if function == "sum":
         return Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
     if function == "each":
@@ -53,7 +53,7 @@ def _aggregate(previous: Cell | None, column: Column, record: Record, at_ns: int
 
 def _clear_if_retracted(previous: Cell | None, column: Column, record: Record, at_ns: int) -> Cell:
     """Clear a cell if it shows the value that this record withdraws, as when a lock's holder releases it."""
-    if previous is None or previous.value == field(record, parse_show(column)[1]):
+    if previous is None or previous.value == record_field(record, parse_show(column)[1]):
         return Cell(None, at_ns)
     return previous
 

@@ -6,7 +6,7 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from scenarios.spec.sources import field, kind_of, parse_source
+from scenarios.spec.sources import kind_of, parse_source, record_field
 from scenarios.spec.view_matching import meets_conditions
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, RunView, Sample
@@ -16,11 +16,11 @@ SAMPLES_MAX = 2_000  # per curve
 
 def update_curves(run: RunView, batch: RecordLines) -> RunView:
     """Return the snapshot with the batch's matching records added to each curve."""
-    if not run.view.curve:
+    if not run.view_spec.curves:
         return run
     curves = list(run.curves)
-    for i, curve in enumerate(run.view.curve):
-        source = parse_source(curve.of)
+    for i, curve in enumerate(run.view_spec.curves):
+        source = parse_source(curve.source)
         if source.matches_file(batch.file):
             records = [
                 record
@@ -39,7 +39,7 @@ def _add_field_values(samples: tuple[Sample, ...], records: list[Record], field_
     added = [
         Sample(value, record_time_ns(record))
         for record in records
-        if isinstance(value := field(record, field_name), int | float)
+        if isinstance(value := record_field(record, field_name), int | float)
     ]
     return tuple(sorted((*samples, *added), key=lambda sample: sample.at_ns)[-SAMPLES_MAX:])
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
+from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, headline_number_test
 from scenarios.spec.sources import evaluate_test, format_value, parse_source
 from scenarios.watch.cells import format_cell
 from scenarios.watch.ratings import Rating, rate_cell
@@ -30,28 +30,30 @@ def headline_number(run: RunView, definition: HeadlineNumber) -> int | None:
 
     Return None if the run lacks the counter or column that `definition` names, as a run of an older spec may.
     """
-    found = _counter_total(run, definition) if definition.counter else _column_total(run, definition)
-    scale = run.description.scale if run.description is not None and definition.seconds else 1.0
+    found = _counter_total(run, definition) if definition.dashboard_counter else _column_total(run, definition)
+    scale = run.description.scale if run.description is not None and definition.is_seconds else 1.0
     return None if found is None else int(found / scale)
 
 
 def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
-    titles = [counter.title for counter in run.view.counter]
-    if definition.counter not in titles:
+    titles = [counter.title for counter in run.view_spec.counters]
+    if definition.dashboard_counter not in titles:
         return None
-    found = _NUMBER.match(format_cell(run.counters[titles.index(definition.counter)].compared))
+    found = _NUMBER.match(format_cell(run.counters[titles.index(definition.dashboard_counter)].value_to_rate))
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 
 def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
-    titles = [column.title for column in run.view.column]
-    if definition.column not in titles:
+    titles = [column.title for column in run.view_spec.columns]
+    if definition.dashboard_column not in titles:
         return None
-    index = titles.index(definition.column)
-    if definition.show == "bad":
+    index = titles.index(definition.dashboard_column)
+    if definition.aggregate == "bad":
         return sum(rate_cell(run, name, index) is Rating.BAD for name in run.rows)
     values = [cells[index].value for cells in run.rows.values() if index in cells]
-    return len({format_value(value) for value in values}) if definition.show == "distinct" else sum(map(int, values))
+    return (
+        len({format_value(value) for value in values}) if definition.aggregate == "distinct" else sum(map(int, values))
+    )
 
 
 def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
@@ -63,13 +65,13 @@ def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(violation_rule, 0) if run.outcome is not None else 0
-    number = headline_number(run, demo.counter) or 0
+    number = headline_number(run, demo.headline_number) or 0
     return caption.text.format(number=_format_with_digit_groups(number), bad=_format_with_digit_groups(bad))
 
 
 def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
     """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
-    number = headline_number(run, demo.counter) or 0
+    number = headline_number(run, demo.headline_number) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
     for index, caption in enumerate(demo.captions):
         at_ns = _trigger_time_ns(run, caption.trigger, number)
@@ -93,7 +95,7 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
 
 def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
-    number = headline_number(run, demo.counter) or 0
+    number = headline_number(run, demo.headline_number) or 0
     return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.trigger, number) is not None)
 
 
@@ -107,7 +109,7 @@ def _trigger_time_ns(run: RunView, trigger: str, headline_value: int) -> int | N
 
     `headline_value` is the current headline number, which some triggers compare with a threshold.
     """
-    if test := counter_comparison(trigger):
+    if test := headline_number_test(trigger):
         return 0 if run.workload_start_ns and evaluate_test(test, headline_value) else None
     kind, _, argument = trigger.partition(":")
     trigger_times: dict[str, Callable[[], Iterable[int]]] = {

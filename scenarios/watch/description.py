@@ -60,7 +60,7 @@ def describe_run(
             for fault in spec.faults
         ),
         live_settings={setting.name: setting.values for setting in spec.settings if setting.is_live},
-        view=spec.view,
+        view_spec=spec.view,
         window=spec.window,
         initial_row_ids=_initial_row_ids(spec, workload),
         failpoints=failpoints,
@@ -69,7 +69,7 @@ def describe_run(
 
 
 def _initial_row_ids(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
-    id_field = spec.view.workload
+    id_field = spec.view.workload_row_field
     if not id_field or not isinstance(workload, list):
         return ()
     return tuple(str(item[id_field]) for item in workload[:LINES_MAX] if isinstance(item, dict) and id_field in item)

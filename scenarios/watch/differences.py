@@ -67,7 +67,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
         if value != fixed.settings.get(name)
     }
     return Differences(
-        title=broken.view.title,
+        title=broken.view_spec.title,
         columns=table.column_titles,
         rows=table.rows,
         table_row_count=table.table_row_count,
@@ -76,7 +76,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
         violations_by_rule=_compare_violations_by_rule(pair),
         sufficient_settings=_sufficient_settings(pair, tuple(settings), minimal_fix),
         texts=_compare_final_texts(pair),
-        rule_names={rule.replace("_", " "): label for rule, label in broken.view.rules.items()},
+        rule_names={rule.replace("_", " "): label for rule, label in broken.view_spec.rule_labels.items()},
     )
 
 
@@ -109,10 +109,10 @@ def _compare_counters(pair: RunPair) -> dict[str, Change]:
     """Return the counters that differ between the runs, starting with those whose rating changed."""
     changes = {
         counter.title: pair.build_change(
-            *(RatedValue(format_cell(cell.value), rate_value(counter, cell.compared)) for cell in (broken, fixed))
+            *(RatedValue(format_cell(cell.value), rate_value(counter, cell.value_to_rate)) for cell in (broken, fixed))
         )
         for counter, broken, fixed in zip(
-            pair.broken.view.counter, pair.broken.counters, pair.fixed.counters, strict=False
+            pair.broken.view_spec.counters, pair.broken.counters, pair.fixed.counters, strict=False
         )
         if broken.value != fixed.value and not _is_uninformative_stage(counter, broken, fixed)
     }
@@ -121,19 +121,19 @@ def _compare_counters(pair: RunPair) -> dict[str, Change]:
 
 def _is_uninformative_stage(counter: Column, broken: Cell, fixed: Cell) -> bool:
     """Return whether a counter shows a stage, such as "paid", that is empty in either run or worse in the fixed one."""
-    if not counter.stage:
+    if not counter.stages:
         return False
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
-    return rate_value(counter, fixed.compared) < rate_value(counter, broken.compared)
+    return rate_value(counter, fixed.value_to_rate) < rate_value(counter, broken.value_to_rate)
 
 
 def _compare_final_texts(pair: RunPair) -> FinalTexts | None:
     """Return the editors' final texts, or None if the view shows no texts or they are all equal."""
-    if not pair.broken.view.texts or pair.broken.view != pair.fixed.view:
+    if not pair.broken.view_spec.diff_column or pair.broken.view_spec != pair.fixed.view_spec:
         return None
-    columns = pair.broken.view.column
-    shown = next(i for i, column in enumerate(columns) if column.title == pair.broken.view.texts)
+    columns = pair.broken.view_spec.columns
+    shown = next(i for i, column in enumerate(columns) if column.title == pair.broken.view_spec.diff_column)
     typed = next((i for i, column in enumerate(columns) if parse_show(column)[0] == "words"), -1)
     broken, fixed = (_text_by_row(run, shown) for run in pair)
     typed_broken, typed_fixed = (_text_by_row(run, typed) for run in pair)

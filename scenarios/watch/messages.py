@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.net.framing import Codec
 from scenarios.records.outcome import Outcome
-from scenarios.spec.view import View, Window
+from scenarios.spec.view import View, VulnerableWindow
 
 Record = dict[str, Any]  # one decoded JSON line from a file in the run directory
 
@@ -24,7 +24,7 @@ LINES_MAX = 500  # records per message
 
 # The commands and tags in this module are stored and sent as the strings below, which must not change.
 # Commands that control the run as a whole:
-GO = "go"  # start a workload that is waiting
+START_WORKLOAD = "go"  # start a workload that is waiting
 FREEZE = "stand"  # stop all processes and the run's clock
 RESUME = "go on"  # end the freeze
 # Commands for a manual run, which freezes before each planned fault until the user decides what to inject:
@@ -92,8 +92,8 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
     processes: tuple[ProcessDescription, ...]
     planned_faults: tuple[PlannedFault, ...]
     live_settings: dict[str, tuple[str, ...]]
-    view: View
-    window: Window | None
+    view_spec: View
+    window: VulnerableWindow | None
     initial_row_ids: tuple[str, ...]
     failpoints: tuple[str, ...] = ()
     uses_full_duration: bool = False
@@ -117,7 +117,7 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
 
     mono_ns: int
     unsent_bytes: int
-    frozen_ns: int = 0
+    frozen_for_ns: int = 0
 
 
 class CommandResponse(msgspec.Struct, frozen=True, array_like=True, tag="answered"):

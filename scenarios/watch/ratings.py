@@ -35,29 +35,29 @@ def rate_value(column: Column, value: object) -> Rating:
 
 def rate_cell(run: RunView, row_name: str, column_index: int) -> Rating:
     """Rate a table cell. An empty cell is neutral."""
-    column = run.view.column[column_index]
+    column = run.view_spec.columns[column_index]
     cells = run.rows.get(row_name, {})
     if column_index not in cells:
         return Rating.NEUTRAL
     # A column with `same_as` is rated by whether it equals the other column, rather than by its own conditions.
     if column.same_as:
-        other = cells.get([candidate.title for candidate in run.view.column].index(column.same_as))
+        other = cells.get([candidate.title for candidate in run.view_spec.columns].index(column.same_as))
         if other is not None:
-            return Rating.GOOD if cells[column_index].compared == other.compared else Rating.BAD
-    return rate_value(column, cells[column_index].compared)
+            return Rating.GOOD if cells[column_index].value_to_rate == other.value_to_rate else Rating.BAD
+    return rate_value(column, cells[column_index].value_to_rate)
 
 
 def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[CellRef]:
     """Return the cells and counters that are bad with and without the fix, and so result from the injected fault."""
-    if broken.view != fixed.view:
+    if broken.view_spec != fixed.view_spec:
         return frozenset()
     cells = {CellRef(name, i) for name, row in broken.rows.items() for i in row}
-    counters = zip(broken.view.counter, broken.counters, fixed.counters, strict=False)
+    counters = zip(broken.view_spec.counters, broken.counters, fixed.counters, strict=False)
     return frozenset(
         {cell for cell in cells if all(rate_cell(run, *cell) is Rating.BAD for run in (broken, fixed))}
         | {
             CellRef(COUNTER_ROW, i)
             for i, (counter, *both) in enumerate(counters)
-            if all(rate_value(counter, cell.compared) is Rating.BAD for cell in both)
+            if all(rate_value(counter, cell.value_to_rate) is Rating.BAD for cell in both)
         }
     )

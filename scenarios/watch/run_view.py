@@ -44,12 +44,12 @@ class Cell(msgspec.Struct, frozen=True):
     value: Any
     at_ns: int
     seen_values: frozenset[str] = frozenset()
-    code: str | None = None
+    status_code: str | None = None
 
     @property
-    def compared(self) -> Any:
+    def value_to_rate(self) -> Any:
         """The value that decides whether the cell is good or bad: `status_code` if it is set, else `value`."""
-        return self.value if self.code is None else self.code
+        return self.value if self.status_code is None else self.status_code
 
 
 class CellRef(NamedTuple):
@@ -218,6 +218,6 @@ class RunView(msgspec.Struct, frozen=True):
         return max(0, (self.ended_ns or self.now_ns) - self.workload_start_ns) / 1e9 if self.workload_start_ns else 0.0
 
     @property
-    def view(self) -> View:
+    def view_spec(self) -> View:
         """The `[view]` section of the incident spec, which defines the table, counters and curves."""
-        return self.description.view if self.description is not None else View()
+        return self.description.view_spec if self.description is not None else View()

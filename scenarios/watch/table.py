@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.spec.sources import field, kind_of
-from scenarios.spec.view_matching import column_part_for, concerns_file
+from scenarios.spec.sources import kind_of, record_field
+from scenarios.spec.view_matching import concerns_file, matching_selector
 from scenarios.watch.cells import update_cell
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.run_view import ROWS_MAX, Cell, RecordKey, RunView, ValueSource
@@ -30,10 +30,10 @@ class _Draft:
     def __init__(self, run: RunView, file: str) -> None:
         self._run = run
         self._file = file
-        spec = run.view
-        self._row_field = spec.rows
-        self._columns = [(i, column) for i, column in enumerate(spec.column) if concerns_file(column, file)]
-        self._counters = [(i, counter) for i, counter in enumerate(spec.counter) if concerns_file(counter, file)]
+        spec = run.view_spec
+        self._row_field = spec.row_field
+        self._columns = [(i, column) for i, column in enumerate(spec.columns) if concerns_file(column, file)]
+        self._counters = [(i, counter) for i, counter in enumerate(spec.counters) if concerns_file(counter, file)]
         self._rows = dict(run.rows)
         self._copied_rows: set[str] = set()
         self._omitted_rows = run.omitted_rows
@@ -60,7 +60,7 @@ class _Draft:
         """Update the counters that `record` matches. Return whether it gets a timeline mark."""
         is_event = False
         for i, counter in self._counters:
-            if (definition := column_part_for(counter, self._file, kind, record)) is not None:
+            if (definition := matching_selector(counter, self._file, kind, record)) is not None:
                 self._counter_cells[i] = update_cell(self._counter_cells[i], definition, kind, record)
                 is_event |= self._marks.observe(ValueSource(key, "counter", i), definition, "", record)
         return is_event
@@ -70,10 +70,10 @@ class _Draft:
         is_event = False
         request_row = self._track_request(kind, record) if self._file.startswith("history/") else None
         for i, column in self._columns:
-            definition = column_part_for(column, self._file, kind, record)
+            definition = matching_selector(column, self._file, kind, record)
             if definition is None:
                 continue
-            row_id = field(record, definition.row or self._row_field)
+            row_id = record_field(record, definition.row_field or self._row_field)
             row_name = request_row if row_id is None else str(row_id)
             if row_name is None:
                 continue
@@ -100,7 +100,7 @@ class _Draft:
         if not isinstance(index, int):
             return None
         if kind == "invoke":
-            row_id = field(record, self._row_field)
+            row_id = record_field(record, self._row_field)
             if row_id is not None and len(self._open_requests) < ROWS_MAX:
                 self._open_requests[index] = str(row_id)
             return None

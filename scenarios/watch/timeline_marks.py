@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-from scenarios.spec.sources import field, format_value
+from scenarios.spec.sources import format_value, record_field
 from scenarios.spec.view import Column, ColumnStage
 from scenarios.spec.view_matching import parse_show, stage_text
 from scenarios.watch.messages import Record
@@ -31,7 +31,7 @@ class TimelineMarks:
             function, field_name = parse_show(definition)
             if function != "newest":
                 return True  # an aggregate, such as a count or sum, marks every record
-            value = field(record, field_name)
+            value = record_field(record, field_name)
         if isinstance(value, int | float | dict):
             return False  # a number or an object is a gauge
         current = row_name, format_value(value)

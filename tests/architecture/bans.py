@@ -20,7 +20,7 @@ PURE = (
     "cluster/telemetry/",
     "cluster/net/wire.py",
     "cluster/storage/wal.py",
-    "cluster/faults/leases.py",
+    "cluster/faults/fault_table.py",
     "cluster/check/",
     "cluster/causes/",
     "tui/state.py",

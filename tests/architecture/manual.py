@@ -18,7 +18,7 @@ from shlex import quote
 from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import RUN_VERBS
+from cluster.commands.verbs import INCIDENT_VERBS
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.sim import flight_recorder
@@ -112,7 +112,7 @@ def _check_names() -> Iterator[str]:
 
 def _incidents() -> Iterator[str]:
     """List each incident's symptom, root cause and fix, in one table per family."""
-    specs = sorted(load_specs(), key=lambda spec: spec.scenario.n)
+    specs = sorted(load_specs(), key=lambda spec: spec.scenario.number)
     for family, members in groupby(specs, key=lambda spec: spec.scenario.family):
         yield f"\n## {family}\n"
         yield from _table(("#", "Incident", "Symptom", "Root cause", "Fix", "Fixed run"), map(_incident_row, members))
@@ -123,7 +123,14 @@ def _incident_row(spec: IncidentSpec) -> tuple[str, ...]:
     cause = next(diagnosis.text for diagnosis in spec.drill.diagnoses if diagnosis.right)
     fix = spec.drill.fixing_actions[0]
     changed = (f"{toggle.name}={toggle.fixed}" for toggle in spec.settings if toggle.fixed != toggle.broken)
-    return str(spec.scenario.n), f"`{spec.slug}`", spec.report.result, cause, fix[0].upper() + fix[1:], _code(changed)
+    return (
+        str(spec.scenario.number),
+        f"`{spec.slug}`",
+        spec.report.impact,
+        cause,
+        fix[0].upper() + fix[1:],
+        _code(changed),
+    )
 
 
 def _limits() -> Iterator[str]:
@@ -193,9 +200,11 @@ def _debugged(run: str, *lines: str) -> Iterator[str]:
 
 def _election() -> Iterator[str]:
     """Render the first election of a fault-free run as the debugger's timeline."""
-    run = DebugRun(Debugger(Setup(seed=4, calm=True, faults=(), steps=1_000), lambda name, data: None), "")
+    run = DebugRun(
+        Debugger(Setup(seed=4, uniform_environment=True, fault_kinds=(), steps=1_000), lambda name, data: None), ""
+    )
     asyncio.run(run.advance())
-    ui = UiState(screen="timeline").updated(DebuggerState(row=6))
+    ui = UiState(screen="timeline").with_mode_state(DebuggerState(row=6))
     yield from (
         "```",
         *("".join(text for text, _ in row).rstrip() for row in diagram.rows(run.view, ui, 112, 9)),
@@ -208,7 +217,7 @@ _GOSSIP = ("52 -n 7 --calm --set interval=100ms", "to 1s")
 TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "keys": _keys,
     "commands": lambda: _verbs(VERBS),
-    "run commands": lambda: _verbs(RUN_VERBS),
+    "run commands": lambda: _verbs(INCIDENT_VERBS),
     "signs": _signs,
     "check names": _check_names,
     "incidents": _incidents,

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.journal import MAGIC, Journal
-from cluster.telemetry.events import Heartbeat
+from cluster.session.journal import CURRENT_HEADER, Journal
+from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec
 from scenarios.catalog import load_incident
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
@@ -175,7 +175,7 @@ def recording(runtime: Path) -> Path:
     """Write a recording of four frames with one event each."""
     path = runtime / "whole.flt"
     journal = Journal(str(path), print)
-    for event in (lab(3, 3), *(Heartbeat(ZERO + beat, 0) for beat in range(3))):
+    for event in (lab(3, 3), *(SupervisorTick(ZERO + beat, 0) for beat in range(3))):
         journal.write(event)
         journal.flush()
     journal.close()
@@ -208,9 +208,9 @@ def test_damaged_recording_frames_are_skipped(cli: Cli, recording: Path) -> None
     [
         (b"", "is not a recording"),
         (b"\x7fELF", "is not a recording"),
-        (MAGIC.replace(b"1", b"7"), "recording version 7 (this faultline reads up to 1)"),
-        (MAGIC, "contains no events"),
-        (MAGIC + b"\xff\xff\xff\xff", "damaged at offset"),
+        (CURRENT_HEADER.replace(b"1", b"7"), "recording version 7 (this faultline reads up to 1)"),
+        (CURRENT_HEADER, "contains no events"),
+        (CURRENT_HEADER + b"\xff\xff\xff\xff", "damaged at offset"),
     ],
     ids=["empty", "program", "version", "head", "length"],
 )

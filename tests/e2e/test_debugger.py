@@ -40,7 +40,7 @@ def test_debugger_opens_at_an_election_and_can_drop_a_vote(runtime: Path, column
 
 def test_repro_opens_at_the_violation(runtime: Path) -> None:
     file = runtime / "repro.json"
-    file.write_bytes(encode_repro(build_repro(run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)))))
+    file.write_bytes(encode_repro(build_repro(run(Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)))))
     t = Terminal(runtime, 120, 36)
     try:
         t.start("debug", str(file), XDG_STATE_HOME=str(runtime / "state"))

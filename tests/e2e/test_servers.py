@@ -22,8 +22,8 @@ from cluster.runtime.platform.processes import is_running
 from cluster.session.live import LiveSession
 from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
-from cluster.telemetry.specs import OwnSpec
-from cluster.telemetry.traffic import FAILED, FINISHED, RUNNING, STARTING
+from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.traffic import PHASE_FAILED, PHASE_FINISHED, PHASE_RUNNING, PHASE_STARTING
 from tests.cluster.router import tiny_server
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
@@ -48,9 +48,11 @@ async def start(labs, path, *, preloads=(), **options):
     """Start a lab, and wait until it is running or has failed."""
     log_dir = labs.base / "logs"
     log_dir.mkdir(exist_ok=True)
-    spec = build_server_spec(str(path), options=OwnSpec(command=(), log_dir=str(log_dir)), **{"rate": 100, **options})
+    spec = build_server_spec(
+        str(path), options=UserNodeOptions(command=(), log_dir=str(log_dir)), **{"rate": 100, **options}
+    )
     lab = await labs.open(replace(spec, preloads=(*spec.preloads, *preloads)), stand=False)
-    await lab.until(lambda view: view.traffic.phase != STARTING)
+    await lab.until(lambda view: view.traffic.phase != PHASE_STARTING)
     return lab
 
 
@@ -64,7 +66,7 @@ async def finish(lab):
     """Wait for enough successful operations if there is a workload, then return the view after the final checks."""
     await lab.until(lambda view: not view.lab.workload or (view.ops and view.ops.ok >= 40))
     await lab.order("finish")
-    return await lab.until(lambda view: view.traffic.phase == FINISHED)
+    return await lab.until(lambda view: view.traffic.phase == PHASE_FINISHED)
 
 
 def list_failed_checks(view):
@@ -208,7 +210,7 @@ async def test_launcher_that_exits_after_startup_is_not_a_crash(labs):
     lab = await start_text(labs, describe_server(defect="slow-daemon"), ready_timeout_us=600 * SECOND)
     await request(lab.view.servers[0].client_address, b"EXIT\n")
     await lab.over()
-    assert lab.view.traffic.phase == FAILED
+    assert lab.view.traffic.phase == PHASE_FAILED
     assert all(check.state != "violated" for check in lab.view.checks.values())
 
 
@@ -255,7 +257,7 @@ async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect
     lab = await start_text(labs, describe_server("db", defect, adapter), ready_timeout_us=timeout_s * SECOND)
     await lab.over()
     traffic = lab.view.traffic
-    assert (traffic.phase, traffic.is_usage_error, lab.view.clean) == (FAILED, False, True)
+    assert (traffic.phase, traffic.is_usage_error, lab.view.clean) == (PHASE_FAILED, False, True)
     assert cause in traffic.failure
     assert str(Path(lab.view.lab.log_dir, log)) in traffic.failure
 
@@ -265,7 +267,9 @@ async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypat
     monkeypatch.setenv("PYTHONPATH", str(cli_process.ROOT))
     preloads = ("tests.cluster.router.no_loopback",)
     view = (await start_text(labs, describe_server(), preloads=preloads, allow_external=is_allowed)).view
-    assert (view.traffic.phase, view.traffic.is_usage_error) == ((RUNNING, False) if is_allowed else (FAILED, True))
+    assert (view.traffic.phase, view.traffic.is_usage_error) == (
+        (PHASE_RUNNING, False) if is_allowed else (PHASE_FAILED, True)
+    )
     assert is_allowed or view.servers[0].client_address in view.traffic.failure
 
 

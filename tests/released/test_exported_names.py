@@ -28,6 +28,8 @@ CLAIM_MODULES = (
     "cluster.causes.gossip.claims",
     "cluster.causes.own.claims",
     "cluster.causes.raft.claims",
+    "cluster.causes.raft.election_claims",
+    "cluster.causes.raft.entry_claims",
 )
 COMMANDS = {
     "export": ([], RECORDINGS),

@@ -148,9 +148,9 @@ def test_unknown_events_are_skipped_and_reported(tmp_path: Path, capsys: pytest.
         ["heard", [tick]],
     )
     recording = _opened(file)
-    assert (recording.count, recording.damaged) == (before.count + 2, 0)
+    assert (recording.event_count, recording.damaged) == (before.event_count + 2, 0)
     left_out = "skipped events from a newer faultline version: 4 (glow, notes, weather)"
-    note = f"{file}: {left_out} ({recording.count} events readable)"
+    note = f"{file}: {left_out} ({recording.event_count} events readable)"
     assert recording.damage_warning == note
     assert run(["check", file]) == 0  # the client history is complete
     assert note in capsys.readouterr().err
@@ -177,5 +177,5 @@ def test_corrupt_frame_is_not_mistaken_for_a_newer_event(damaged: object, tmp_pa
 
 def test_no_two_types_are_one_flipped_bit_apart() -> None:
     """Otherwise a new type could not be distinguished from a corrupted one."""
-    for names in (recording_format.KNOWN_MESSAGE_TAGS, recording_format.KNOWN_EVENT_TAGS):
+    for names in (recording_format.KNOWN_FRAME_TAGS, recording_format.KNOWN_EVENT_TAGS):
         assert not [pair for pair in combinations(sorted(names), 2) if recording_format.differ_in_one_bit(*pair)]

@@ -60,11 +60,11 @@ def test_recording_opens_whole_and_is_exported(sample, events, tmp_path, capsys)
     file = copied(sample, tmp_path)
     playback = open_playback(file)
     playback.recording.close()
-    assert playback.note == ""
+    assert playback.damage_warning == ""
     assert playback.initial.nodes.keys() == {"n1", "n2", "n3"}
     assert run(["export", file]) == 0
     exported = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
-    assert len(exported) == playback.recording.count == events
+    assert len(exported) == playback.recording.event_count == events
     leaders = [
         (event["node"], event["term"])
         for event in exported
@@ -151,7 +151,7 @@ def test_measured_effects_are_read(tmp_path):
     copied(SECOND / "effects-1.json", tmp_path / "double-refund.json")
     found = effects.load_effects(tmp_path, "double-refund")
     assert found.measured_locally
-    assert len(found.single_settings) == 6
+    assert len(found.single_change_runs) == 6
     assert found.minimal_fix == ("idempotency=on", "key=saga+step+kind", "store=same_txn")
 
 

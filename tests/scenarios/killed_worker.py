@@ -15,6 +15,6 @@ from scenarios.run.runner import RunOptions, run
 
 if __name__ == "__main__":
     incident = load_incident("stale-lock-holder")
-    fault = msgspec.structs.replace(incident.spec.faults[0], do="kill", ms="100")
+    fault = msgspec.structs.replace(incident.spec.faults[0], do="kill", duration_ms="100")
     changed = msgspec.structs.replace(incident, spec=msgspec.structs.replace(incident.spec, faults=(fault,)))
     sys.stdout.write(run(changed, RunOptions("broken", ("ttl_ms=500",)), Path(sys.argv[1])).run_dir)

@@ -10,15 +10,15 @@ import sys
 import pytest
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.original_reports import load_report_rows
+from scenarios.original_reports import load_incident_summaries
 from scenarios.spec.model import IncidentSpec
 
-ROWS = {row.slug: row for row in load_report_rows()}
+ROWS = {row.slug: row for row in load_incident_summaries()}
 each_card = pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 
 
 def test_the_report_has_its_24_rows_in_order() -> None:
-    assert [row.n for row in ROWS.values()] == list(range(1, 25))
+    assert [row.number for row in ROWS.values()] == list(range(1, 25))
     assert len({row.family for row in ROWS.values()}) == 7
 
 
@@ -26,7 +26,11 @@ def test_the_report_has_its_24_rows_in_order() -> None:
 def test_spec_quotes_its_report_row_verbatim(card: IncidentSpec) -> None:
     row = ROWS[card.slug]
     assert card.report == row.report
-    assert (card.scenario.n, card.scenario.family, card.scenario.mechanism) == (row.n, row.family, row.mechanism)
+    assert (card.scenario.number, card.scenario.family, card.scenario.mechanism) == (
+        row.number,
+        row.family,
+        row.mechanism,
+    )
 
 
 @each_card
@@ -44,7 +48,7 @@ def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
 @each_card
 def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None:
     judge = inspect.getsource(load_incident(card.slug).oracle)
-    assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
+    assert [rule for rule in card.view.rule_labels if f'"{rule}"' not in judge] == []
 
 
 def is_alternative(cure):

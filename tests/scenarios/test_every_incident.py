@@ -45,7 +45,7 @@ def _quick() -> set[str]:
     left_s, found = QUICK_S, set()
     for card in sorted(
         (card for card in CARDS if not card.scenario.must_run_alone),
-        key=lambda card: (card.scenario.duration_s, card.scenario.n),
+        key=lambda card: (card.scenario.duration_s, card.scenario.number),
     ):
         left_s -= card.scenario.duration_s * len(VARIANTS)
         if left_s < 0:
@@ -102,8 +102,8 @@ def test_broken_run_pages_and_fixed_run_does_not(card: IncidentSpec, real_runs: 
     """Every alert must fire. Alerts that are relative to the baseline use the fixed run as their baseline here."""
     broken, cured = (Records(Path(real_runs.outcome(card.slug, variant).run_dir)) for variant in VARIANTS)
     assert card.drill.alert_rules
-    plain = [replace(alert, against="") for alert in card.drill.alert_rules]
-    usual = {watch.alert.name: watch.value(cured.ended_ns()) or 0 for watch in replay_alerts(plain, cured)}
+    plain = [replace(alert, compare_to="") for alert in card.drill.alert_rules]
+    usual = {watch.alert.name: watch.tested_value(cured.ended_ns()) or 0 for watch in replay_alerts(plain, cured)}
     assert [
         watch.alert.name for watch in replay_alerts(card.drill.alert_rules, broken, usual) if watch.fired is None
     ] == []
@@ -128,7 +128,7 @@ def test_broken_run_has_drill_evidence_details_and_impact(card: IncidentSpec, re
     assert truth.examples
     assert truth.impact
     assert card.drill.detail is not None
-    assert bool(truth.details) == (card.drill.detail.answer != "release")
+    assert bool(truth.details) == (card.drill.detail.answer_kind != "release")
     assert all(matches_detail(detail, truth.details) for detail in truth.details)
 
 
@@ -160,7 +160,7 @@ def test_stopping_the_workload_is_not_a_fix(card: IncidentSpec, real_runs: RealR
 def _served(card: IncidentSpec, run_dir: str) -> float:
     """Return the run's throughput as a share of what the spec expects from a fixed run."""
     assert card.drill.served is not None, "each card says it"
-    return evaluate_metric(card.drill.served.expression, Records(Path(run_dir))) / card.drill.served.fixed
+    return evaluate_metric(card.drill.served.expression, Records(Path(run_dir))) / card.drill.served.fixed_variant_value
 
 
 @each_pair
@@ -172,7 +172,7 @@ def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: Real
         apply_updates(RunView(), load_updates(card, Path(real_runs.outcome(card.slug, variant).run_dir)))
         for variant in VARIANTS
     ]
-    broken, canonical = (headline_number(run, card.demo.counter) for run in runs)
+    broken, canonical = (headline_number(run, card.demo.headline_number) for run in runs)
     assert None not in (broken, canonical)
     assert broken != canonical
     come = [due_captions(run, card.demo) for run in runs]

@@ -28,9 +28,9 @@ _OWNERS = {field: kind for kind in (LabState, IncidentState) for field in kind._
 def with_fields(ui: UiState, *records: ModeState | None, **fields: Any) -> UiState:
     """Set whole records, and fields of the shell, `LabState` and `IncidentState` by name."""
     for record in filter(None, records):
-        ui = ui.updated(record)
+        ui = ui.with_mode_state(record)
     for name, value in fields.items():
-        ui = ui.changed(_OWNERS[name], **{name: value}) if name in _OWNERS else replace(ui, **{name: value})
+        ui = ui.with_mode_fields(_OWNERS[name], **{name: value}) if name in _OWNERS else replace(ui, **{name: value})
     return ui
 
 
@@ -50,8 +50,8 @@ def running_context(
     """Build a context with its initial controllers and no dashboard."""
     context = build_context(Store(view, ui, seat), None, *modes)
     if incidents is not None:
-        context.store.publish(incidents)
-        context.controller(IncidentsMode)
+        context.store.set_mode_view(incidents)
+        context.controller_for_class(IncidentsMode)
     context.create_initial_controllers()
     return context
 

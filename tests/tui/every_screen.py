@@ -39,13 +39,13 @@ def render_playback(playback: Playback, size: tuple[int, int]) -> None:
     with closing(playback.recording):
         store = running_context(playback.initial, ui_state(mode="REPLAY", observer=True)).store
         for part in (0.0, 0.5, 1.0):
-            store.jump(playback.seek(round(part * playback.length_us)))
+            store.replace_cluster_view(playback.seek(round(part * playback.length_us)))
             render_all_panes(store.view, size, ui=store.ui)
-        store.jump(playback.step_line(-1))
+        store.replace_cluster_view(playback.step_line(-1))
         assert playback.current_event_text
-        store.jump(playback.step_chapter(-1))
+        store.replace_cluster_view(playback.step_chapter(-1))
         assert [
-            len(rows(playback.position, store.ui, size[0])) for rows in (render_timeline, render_chapter_summary)
+            len(rows(playback.progress, store.ui, size[0])) for rows in (render_timeline, render_chapter_summary)
         ] == [1, 1]
 
 

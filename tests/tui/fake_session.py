@@ -11,7 +11,7 @@ from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import Position, SearchMatches
+from cluster.telemetry.outline import PlaybackProgress, SearchMatches
 from cluster.telemetry.view import EMPTY, ClusterView
 
 
@@ -116,9 +116,9 @@ class FakePlayback(FakeSession):
         return FakeSearch(self._playback, wanted)
 
     @property
-    def position(self) -> Position:
+    def position(self) -> PlaybackProgress:
         found = build_outline(enumerate(self._playback))
-        return Position(self.position_us, self.length_us, found.chapter_at(self.place), found)
+        return PlaybackProgress(self.position_us, self.length_us, found.chapter_at(self.place), found)
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         begins = [chapter.event_count for chapter in self.position.outline.chapters]

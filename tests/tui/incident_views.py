@@ -42,7 +42,7 @@ def _timed(file: str, line: dict[str, Any]) -> dict[str, Any]:
 
 def view_of(slug: str, run: RunView) -> IncidentView:
     return IncidentView(
-        incident=build_incident_details(find_entry(slug)), runs={"broken": run}, running_sides=("broken",)
+        incident=build_incident_details(find_entry(slug)), runs={"broken": run}, running_variants=("broken",)
     )
 
 

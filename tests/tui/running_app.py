@@ -29,7 +29,7 @@ async def dashboard(
     selectors: dict[str, object] | None = None,
 ) -> AsyncIterator[Stage]:
     session = session or FakeSession()
-    app = FaultlineApp(session, view or healthy(), ui or UiState(), selectors={**STUB_SELECTORS, **(selectors or {})})  # type: ignore[arg-type]
+    app = FaultlineApp(session, view or healthy(), ui or UiState(), renderers={**STUB_SELECTORS, **(selectors or {})})  # type: ignore[arg-type]
     async with app.run_test(size=size, notifications=True) as pilot:
         await painted(pilot)
         yield app, session, pilot

@@ -39,7 +39,7 @@ def conviction(at_ms: int, observer: str = "n1", peer: str = "n2") -> e.Suspicio
 
 def tuned(at_ms: int, cause: str = "tune", by: str = "me", **values: object) -> e.TuningChanged:
     tuning = replace(DEFAULTS, **values)
-    changes = tuple((field, tuning.format_value(field)) for field in DEFAULTS.changed_fields(tuning))
+    changes = tuple((field, tuning.format_value(field)) for field in DEFAULTS.changed_parameters(tuning))
     return e.TuningChanged(at(at_ms), tuning, cause, by, changes)
 
 

@@ -71,7 +71,7 @@ def state(node: NodeId, at_us: int, count: int, **changes: object) -> e.NodeStat
         proposals_waiting=0,
         disk_busy_us=0,
         fsync_us=90,
-        beliefs=beliefs(node, names(count)),
+        peer_statuses=beliefs(node, names(count)),
         gossip_rounds=1_600,
         membership_digest=77,
         sent=9_000,
@@ -90,12 +90,12 @@ def beliefs(
     nodes: Iterable[NodeId],
     suspects: Iterable[NodeId] = (),
     behind: Mapping[NodeId, int] | None = None,
-) -> tuple[e.Belief, ...]:
+) -> tuple[e.PeerStatus, ...]:
     """Build `observer`'s beliefs: all peers are healthy except `suspects`. `behind` is the lag in heartbeats."""
     suspected = set(suspects)
     lags = behind or {}
     return tuple(
-        e.Belief(
+        e.PeerStatus(
             node=node,
             phi_tenths=92 if node in suspected else 3,
             alive=node not in suspected,
@@ -169,7 +169,7 @@ SIDE_B = ("n4", "n9", "n10", "n11", "n12")
 
 def cut_plan(sides: tuple[tuple[NodeId, ...], ...], fault: int, version: int = 1) -> FaultPlan:
     links = [
-        LinkFault(source, target, cut=True, lease=fault)
+        LinkFault(source, target, cut=True, fault_id=fault)
         for side in sides
         for other in sides
         if side is not other
@@ -185,7 +185,7 @@ def cut(at_us: int, number: int, *sides: tuple[NodeId, ...], until_us: int = 0) 
     targets = tuple(node for side in sides for node in side)
     return [
         e.FaultBegan(at_us, number, "cut", text, text, targets, until_us, "you"),
-        e.PlanChanged(at_us, cut_plan(sides, number), sides),
+        e.FaultPlanChanged(at_us, cut_plan(sides, number), sides),
     ]
 
 
@@ -250,7 +250,7 @@ def split_brain() -> ClusterView:
     events += [
         e.ProcessChanged(ZERO + 160_801 * MS, "n11", "paused", 4_011, 1, "SIGSTOP (pause #18)"),
         e.ProcessChanged(ZERO + 161_004 * MS, "n12", "down", 4_012, 1, "SIGKILL (crash #19)"),
-        e.Heartbeat(now, 100_000),
+        e.SupervisorTick(now, 100_000),
     ]
     return fold_all(EMPTY, events)
 
@@ -280,7 +280,7 @@ def no_leader() -> ClusterView:
         e.VoteReported("n1", later - 300 * MS, "n2", 9, True, True, "its log ends at 1204 (term 8), mine at 1198"),
         state("n1", later, 5, role="follower", leader=None, election_in_us=120 * MS, commit=1198, last_index=1198),
         state("n2", later, 5, role="precandidate", leader=None, election_in_us=210 * MS),
-        e.Heartbeat(later + 40 * MS, 100_000),
+        e.SupervisorTick(later + 40 * MS, 100_000),
     ]
     return fold_all(view, [*dead, *campaign])
 
@@ -303,7 +303,9 @@ def fifty(voters: int = 5, *, split: bool = False) -> ClusterView:
         known = view.nodes[node].state
         assert known is not None
         lags = dict.fromkeys(others, 50)
-        own = replace(known, at_us=now, beliefs=beliefs(node, names(50), others, lags), membership_digest=len(others))
+        own = replace(
+            known, at_us=now, peer_statuses=beliefs(node, names(50), others, lags), membership_digest=len(others)
+        )
         events.append(own)
     return fold_all(view, events)
 
@@ -322,7 +324,7 @@ def spread(
             for place, (learner, teller) in enumerate(pairs)
         ]
     last = max(rounds, default=0)
-    return fold_all(view, [*events, e.Heartbeat(began + last * GOSSIP_US, 100_000)])
+    return fold_all(view, [*events, e.SupervisorTick(began + last * GOSSIP_US, 100_000)])
 
 
 def stopped_wave() -> ClusterView:
@@ -358,6 +360,6 @@ def healed_faults() -> ClusterView:
         e.FaultBegan(now + 4 * SECOND, 2, "crash", "crash n1", "crash n1", ("n1",), 0, "ann"),
         e.FaultEnded(now + 9 * SECOND, 2, "healed", "what was in memory is lost"),
         e.CommandDone(now + 9 * SECOND, "ann", 7, "heal 2", True, "crash n1 is over"),
-        e.Heartbeat(now + 10 * SECOND, 1),
+        e.SupervisorTick(now + 10 * SECOND, 1),
     ]
     return fold_all(view, events)

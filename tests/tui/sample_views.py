@@ -116,10 +116,10 @@ def plan_of(stage: ClusterSpec) -> FaultPlan:
     pairs += [pair for a, b in stage.cut_pairs for pair in ((a, b), (b, a))]
     for side in stage.sides:
         pairs += [(a, b) for a in side for b in names(stage.count) if b not in side]
-    links = [LinkFault(source=a, target=b, cut=True, lease=17) for a, b in dict.fromkeys(pairs)]
+    links = [LinkFault(source=a, target=b, cut=True, fault_id=17) for a, b in dict.fromkeys(pairs)]
     for node, delay_us in stage.slow.items():
         links += [
-            LinkFault(source=node, target=b, delay_us=delay_us, lease=20) for b in names(stage.count) if b != node
+            LinkFault(source=node, target=b, delay_us=delay_us, fault_id=20) for b in names(stage.count) if b != node
         ]
     nodes = tuple(NodeFault(node=node, disk=mode) for node, mode in stage.disks.items())
     return FaultPlan(version=3, links=tuple(links), nodes=nodes)
@@ -140,7 +140,7 @@ def _silent(stage: ClusterSpec, plan: FaultPlan) -> Callable[[NodeId, NodeId], b
 
 def _believes(
     observer: NodeId, count: int, silent: Callable[[NodeId, NodeId], bool], age_us: Micros
-) -> tuple[e.Belief, ...]:
+) -> tuple[e.PeerStatus, ...]:
     beliefs = []
     for subject in names(count):
         if subject == observer:
@@ -148,7 +148,7 @@ def _believes(
         calm = (int(observer[1:]) * 7 + int(subject[1:]) * 5) % 9
         phi = min(999, calm + age_us // (25 * MS)) if silent(observer, subject) else calm
         left = -1 if phi < 5 else max(0, (80 - phi) * 25 * MS)
-        beliefs.append(e.Belief(subject, phi, phi < 80, 1, 1600 + int(subject[1:]), 3, left))
+        beliefs.append(e.PeerStatus(subject, phi, phi < 80, 1, 1600 + int(subject[1:]), 3, left))
     return tuple(beliefs)
 
 
@@ -197,7 +197,7 @@ def node_state(stage: ClusterSpec, node: NodeId, plan: FaultPlan, at_us: Micros)
         proposals_waiting=0 if enough else 6,
         disk_busy_us=900 * MS if stage.disks.get(node) == "hang" else 0,
         fsync_us=90,
-        beliefs=_believes(node, stage.count, _silent(stage, plan), age),
+        peer_statuses=_believes(node, stage.count, _silent(stage, plan), age),
         gossip_rounds=1610,
         membership_digest=7,
         sent=9_000,
@@ -223,7 +223,7 @@ def build(stage: ClusterSpec) -> ClusterView:
     )
     story.append(began)
     story += list(stage.faults)
-    story += [e.PlanChanged(stage.cut_at_us, plan, partition_sides(plan, nodes))]
+    story += [e.FaultPlanChanged(stage.cut_at_us, plan, partition_sides(plan, nodes))]
     story += [
         node_state(stage, node, plan, NOW - 2_900 * MS if node in stage.paused else NOW - 60 * MS) for node in nodes
     ]
@@ -244,7 +244,7 @@ def build(stage: ClusterSpec) -> ClusterView:
     story += [
         e.CheckStatusChanged(NOW - 100 * MS, light, "ok", "", 900) for light in ("linearizable", "acked", *INVARIANTS)
     ]
-    story.append(e.Heartbeat(NOW, 900_000))
+    story.append(e.SupervisorTick(NOW, 900_000))
     return replace(fold_all(EMPTY, story), series=series(stage))
 
 
@@ -424,9 +424,9 @@ def false_suspicion() -> ClusterView:
     state = view.nodes["n1"].state
     assert state is not None
     beliefs = tuple(
-        replace(b, phi_tenths=84, alive=False, countdown_us=0) if b.node == "n2" else b for b in state.beliefs
+        replace(b, phi_tenths=84, alive=False, countdown_us=0) if b.node == "n2" else b for b in state.peer_statuses
     )
-    return fold_all(view, [replace(state, beliefs=beliefs)])
+    return fold_all(view, [replace(state, peer_statuses=beliefs)])
 
 
 def violated_check() -> ClusterView:
@@ -441,7 +441,7 @@ def healed() -> ClusterView:
     view = healthy()
     began = fault(17, "cut", "cut n1,n2 | n3,n4,n5", names(5), age_us=12 * SECOND)
     ended = e.FaultEnded(NOW - 1_500 * MS, 17, "healed", "")
-    return fold_all(view, [began, ended, e.AckedCounted(NOW - 200 * MS, 1_204, 0, ())])
+    return fold_all(view, [began, ended, e.AckedWritesVerified(NOW - 200 * MS, 1_204, 0, ())])
 
 
 def isolated_leader() -> ClusterView:
@@ -464,7 +464,7 @@ def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
         for name, node in view.nodes.items()
         if node.process in ("up", "starting")
     ]
-    ticks = [e.Heartbeat(at_us + later_us, 900_000) for later_us in range(SECOND // 4, stood_us + 1, SECOND // 4)]
+    ticks = [e.SupervisorTick(at_us + later_us, 900_000) for later_us in range(SECOND // 4, stood_us + 1, SECOND // 4)]
     return fold_all(view, [e.FreezeChanged(at_us, True), *still, *ticks])
 
 

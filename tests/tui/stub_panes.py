@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
-from tui.shell.mode_set import Selector
+from tui.shell.mode_set import PaneRenderer
 from tui.state import Row, UiState
 
 PANES = (
@@ -31,13 +31,13 @@ PANES = (
 )
 
 
-def stub_selector(name: str) -> Selector:
+def stub_selector(name: str) -> PaneRenderer:
     """Create a selector that shows the pane's name and size, the cursor, the fault count and the scroll offset."""
 
     def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         lines = [
             f"{name} {width}x{height}",
-            f"cursor {ui.of(LabState).selected_node}",
+            f"cursor {ui.mode_state(LabState).selected_node}",
             f"faults {len(view.faults)}",
             f"scroll {ui.scroll}",
         ]
@@ -46,4 +46,4 @@ def stub_selector(name: str) -> Selector:
     return rows
 
 
-STUB_SELECTORS: dict[str, Selector] = {name: stub_selector(name) for name in PANES}
+STUB_SELECTORS: dict[str, PaneRenderer] = {name: stub_selector(name) for name in PANES}

@@ -180,7 +180,7 @@ async def test_failing_pane_shows_an_error_and_warns_once() -> None:
         raise KeyError("n9")
 
     async with dashboard(selectors={"phi": broken}) as (app, session, pilot):
-        session.emit(e.Heartbeat(ZERO, 0))
+        session.emit(e.SupervisorTick(ZERO, 0))
         await painted(pilot)
         assert "phi cannot be drawn: KeyError" in text_of(app, "phi")
         assert "nodes " in text_of(app, "nodes")
@@ -282,7 +282,7 @@ async def test_click_selects_pane_and_node() -> None:
     async with dashboard(selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
         await pilot.click("#phi", offset=(4, 2))
         await painted(pilot)
-        assert (app.store.ui.pane, app.store.ui.of(LabState).selected_node) == (2, "n4")
+        assert (app.store.ui.pane, app.store.ui.mode_state(LabState).selected_node) == (2, "n4")
 
 
 async def test_click_on_a_footer_key_runs_its_action() -> None:

@@ -19,7 +19,7 @@ from tui.modes.registry import load_modes
 from tui.shell import reducer as r
 from tui.shell.action import TAB_GROUP, Action
 from tui.shell.controller import Context, Controller, QuitNotice
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.shell.overlays import Overlay
 from tui.shell.painter import Pane
@@ -33,7 +33,7 @@ class CounterState(ModeState, frozen=True):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    return [((f"count {ui.of(CounterState).count} of {len(view.nodes)} nodes", "text"),)]
+    return [((f"count {ui.mode_state(CounterState).count} of {len(view.nodes)} nodes", "text"),)]
 
 
 class CounterScreen(ModeScreen):
@@ -44,14 +44,14 @@ class CounterScreen(ModeScreen):
 
 
 class CounterController(Controller):
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         if action.name == "counter":
             self._store.dispatch(r.ScreenChosen("counter", 1))
         else:
-            self.move(1)
+            self.move_selection(1)
 
-    def move(self, by: int) -> None:
-        self._store.dispatch(r.StateChanged(CounterState(self._store.ui.of(CounterState).count + by)))
+    def move_selection(self, by: int) -> None:
+        self._store.dispatch(r.StateChanged(CounterState(self._store.ui.mode_state(CounterState).count + by)))
 
     def quit_notice(self) -> QuitNotice:
         return QuitNotice("The count will be lost.")
@@ -79,7 +79,7 @@ class CounterMode(Mode[CounterController]):
         return CounterController(context)
 
     def footer(self, ui: UiState) -> Footer:
-        return Footer(({"add": 0}, GENERAL_KEYS))
+        return Footer(({"add": 0}, FOOTER_TAIL_PRIORITIES))
 
     def help(self, ui: UiState) -> ModeHelp:
         return ModeHelp({"Counter": [Symbol("#", "text", "the running total")]})
@@ -130,10 +130,15 @@ def test_duplicate_action_name_is_rejected() -> None:
 @pytest.mark.parametrize("mode", MODES.modes, ids=lambda mode: mode.name)
 def test_every_declared_screen_overlay_and_pane_can_be_loaded(mode: Mode[Controller]) -> None:
     assert all(issubclass(MODES.load_overlay(name), Overlay) for name in mode.overlays)
-    assert all(callable(MODES.load_selector(name)) for name in mode.panes)
+    assert all(callable(MODES.load_renderer(name)) for name in mode.panes)
     for name in mode.screens:
         screen = MODES.load_screen(name)
-        assert {screen.TITLE, screen.SUMMARY, screen.NARRATOR, *(pane.name for pane in screen.PANES)} <= set(mode.panes)
+        assert {
+            screen.TITLE,
+            screen.SUMMARY_BAR_ID,
+            screen.NARRATION_BAR_ID,
+            *(pane.name for pane in screen.PANES),
+        } <= set(mode.panes)
 
 
 @pytest.mark.processes

@@ -14,11 +14,11 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.session.journal import Journal
 from cluster.session.recording import Recording
-from cluster.session.recording_format import MAGIC
+from cluster.session.recording_format import CURRENT_HEADER
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import EventBatch
-from cluster.telemetry.events import Event, Heartbeat, NodeState, PeerProgress, RumourLearned
+from cluster.telemetry.events import Event, NodeState, PeerProgress, RumourLearned, SupervisorTick
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
@@ -44,7 +44,10 @@ def damage_note(path: Path) -> str:
 def trace() -> tuple[Event | HistoryLine, ...]:
     records: list[Event | HistoryLine] = []
     schedule = ("at 0.6 cut leader | rest for 600ms", "at 0.8 pause followers.1 for 300ms", "at 1.5 crash n2 for 300ms")
-    run(Setup(seed=4, nodes=3, schedule=schedule, steps=1_500, calm=True, clients=2, think_us=20_000), records.append)
+    run(
+        Setup(seed=4, nodes=3, schedule=schedule, steps=1_500, uniform_environment=True, clients=2, think_us=20_000),
+        records.append,
+    )
     return tuple(records)
 
 
@@ -60,7 +63,7 @@ def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLin
     whole, rng = path.read_bytes(), random.Random(1)
     assert damage_note(path) == ""
     for _ in range(flips):
-        at = rng.randrange(8 * len(MAGIC), 8 * len(whole))
+        at = rng.randrange(8 * len(CURRENT_HEADER), 8 * len(whole))
         path.write_bytes(flip_bit(whole, at))
         assert re.search("damaged frames skipped: 1, the first at offset|playback stops there", damage_note(path)), at
 
@@ -71,12 +74,12 @@ def test_recording_without_checksums_renders_after_a_bit_flip(
 ) -> None:
     events = [event for event in trace if not isinstance(event, HistoryLine)]
     frames = [CONTROL.encode(EventBatch(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
-    whole, rng, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
+    whole, rng, path = CURRENT_HEADER + b"".join(frames), random.Random(2), tmp_path / "old.flt"
     before = peak_rss_bytes()
     for number in range(flips):
-        path.write_bytes(flip_bit(whole, rng.randrange(8 * (len(MAGIC) + len(frames[0])), 8 * len(whole))))
+        path.write_bytes(flip_bit(whole, rng.randrange(8 * (len(CURRENT_HEADER) + len(frames[0])), 8 * len(whole))))
         recording = Recording(str(path))
-        render_all_panes(fold_all(EMPTY, recording.events(0, recording.count)), SIZES[number % len(SIZES)])
+        render_all_panes(fold_all(EMPTY, recording.events(0, recording.event_count)), SIZES[number % len(SIZES)])
         recording.close()
     assert peak_rss_bytes() - before < MEMORY_BYTES_MAX
 
@@ -107,8 +110,8 @@ def test_rumour_received_weeks_later_renders_in_bounded_memory() -> None:
     [
         UNKNOWN_PEER_STATE,
         RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news"),
-        Heartbeat(LATE_US, 0),
-        Heartbeat(-LATE_US, 0),
+        SupervisorTick(LATE_US, 0),
+        SupervisorTick(-LATE_US, 0),
     ],
     ids=["unknown peer", "late rumour", "late heartbeat", "early heartbeat"],
 )
@@ -116,24 +119,28 @@ def test_rumour_received_weeks_later_renders_in_bounded_memory() -> None:
 def test_unknown_node_or_impossible_timestamp_is_reported_as_damage(
     tmp_path: Path, impossible: Event, last: bool
 ) -> None:
-    batches: list[list[Event]] = [[opened(SECOND), *up()], [RUMOUR], [Heartbeat(3 * SECOND, 0)]]
+    batches: list[list[Event]] = [[opened(SECOND), *up()], [RUMOUR], [SupervisorTick(3 * SECOND, 0)]]
     batches.insert(3 if last else 2, [impossible])
     path = tmp_path / "a.flt"
-    path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
+    path.write_bytes(CURRENT_HEADER + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
     assert "damaged frames skipped: 1" in recording.damage_warning
-    assert [type(event) for event in recording.events(recording.count - 2, recording.count)] == [
+    assert [type(event) for event in recording.events(recording.event_count - 2, recording.event_count)] == [
         RumourLearned,
-        Heartbeat,
+        SupervisorTick,
     ]
     assert recording.ended_us == 3 * SECOND
     recording.close()
 
 
 def test_gap_of_several_hours_is_not_damage(tmp_path: Path) -> None:
-    batches: list[list[Event]] = [[opened(SECOND), *up()], [Heartbeat(2 * SECOND, 0)], [Heartbeat(40_000 * SECOND, 0)]]
+    batches: list[list[Event]] = [
+        [opened(SECOND), *up()],
+        [SupervisorTick(2 * SECOND, 0)],
+        [SupervisorTick(40_000 * SECOND, 0)],
+    ]
     path = tmp_path / "a.flt"
-    path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
+    path.write_bytes(CURRENT_HEADER + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
     assert (recording.damage_warning, recording.ended_us) == ("", 40_000 * SECOND)
     recording.close()
@@ -152,5 +159,5 @@ def test_frame_with_checksum_is_readable_by_earlier_releases(tmp_path: Path) -> 
     journal = Journal(str(path), pytest.fail)
     journal.write(opened(SECOND))
     journal.close()
-    body = path.read_bytes()[len(MAGIC) + HEADER_BYTES :]
+    body = path.read_bytes()[len(CURRENT_HEADER) + HEADER_BYTES :]
     assert CONTROL.decode_body(body) == EventBatch((opened(SECOND),))  # how earlier releases decode a frame

@@ -88,20 +88,22 @@ async def test_key_burst_runs_the_incident_selected_at_the_key_press(
                     continue  # Enter opens the records overlay, which ignores these keys
                 if key in "vbc" and app.store.ui.screen in ("incidents", "run"):
                     # Only the first request counts: no run starts while another is in progress.
-                    expected = expected or app.store.ui.of(IncidentState).slug
+                    expected = expected or app.store.ui.mode_state(IncidentState).slug
                 with app._context():
                     app.keyboard.press(key, key if len(key) == 1 else "")
-                assert app.store.get(IncidentView).slug == app.store.ui.of(IncidentState).slug
+                assert app.store.mode_view(IncidentView).slug == app.store.ui.mode_state(IncidentState).slug
             disk_ready.set()
             await wait_for_workers(app)
             await painted(pilot)
             await wait_for_workers(app)  # painting may have opened another screen
             assert set(InstantRunSession.requested) == ({expected} if expected else set())
             if expected:
-                app.context.controller(IncidentsMode).runs.select(expected)
+                app.context.controller_for_class(IncidentsMode).runs.select(expected)
                 assert {
-                    run.outcome.slug for run in app.store.get(IncidentView).runs.values() if run.outcome is not None
+                    run.outcome.slug
+                    for run in app.store.mode_view(IncidentView).runs.values()
+                    if run.outcome is not None
                 } == {expected}
-                app.context.controller(IncidentsMode).runs.select(app.store.ui.of(IncidentState).slug)
+                app.context.controller_for_class(IncidentsMode).runs.select(app.store.ui.mode_state(IncidentState).slug)
             if app.store.ui.screen == "run":
-                assert app.store.ui.of(IncidentState).slug in text_of(app, "title")
+                assert app.store.ui.mode_state(IncidentState).slug in text_of(app, "title")

@@ -17,9 +17,9 @@ from cluster.core.errors import UsageError
 from cluster.net.wire import CONTROL
 from cluster.session.playback import Playback
 from cluster.session.recording import Recording
-from cluster.session.recording_format import MAGIC, with_checksum
+from cluster.session.recording_format import CURRENT_HEADER, with_checksum
 from cluster.telemetry import events as e
-from cluster.telemetry.control import EventBatch, History
+from cluster.telemetry.control import EventBatch, HistoryBatch
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import tuned
 from tests.marks import exhaustive_except
@@ -31,7 +31,9 @@ MEMORY_BYTES_MAX = 64 * 1024 * 1024
 
 
 def write_recording(path: Path, batches: list[list[e.Event]]) -> Path:
-    path.write_bytes(MAGIC + b"".join(with_checksum(CONTROL.encode(EventBatch(tuple(batch)))) for batch in batches))
+    path.write_bytes(
+        CURRENT_HEADER + b"".join(with_checksum(CONTROL.encode(EventBatch(tuple(batch)))) for batch in batches)
+    )
     return path
 
 
@@ -42,14 +44,14 @@ def play_and_report(path: Path, size: tuple[int, int]) -> str:
     except UsageError as error:
         return str(error)
     render_playback(playback, size)
-    return playback.note
+    return playback.damage_warning
 
 
 @cache
 def events() -> tuple[e.Event, ...]:
     """Return the events of a recorded three-node lab, plus samples of event types that it lacks."""
     recording = Recording(str(SAMPLE))
-    found = list(recording.events(0, recording.count))
+    found = list(recording.events(0, recording.event_count))
     recording.close()
     at_us = found[-1].at_us
     found[-1:-1] = [
@@ -63,7 +65,7 @@ def events() -> tuple[e.Event, ...]:
         e.LogTruncated("n1", at_us, 1, 2, 1),
         e.FaultBegan(at_us, 77, "pause", "pause n1", "pause n1", ("n1",), 0, "ada"),
         e.CommandDone(at_us, "ada", 1, "heal", False, "no"),
-        e.LabKept(at_us),
+        e.KeepRunningEnabled(at_us),
         tuned(at_us, fanout=2),
         e.CheckStatusChanged(at_us, "order", "violated", "so", 3),
     ]
@@ -195,8 +197,8 @@ def test_history_with_extreme_values_is_checked_or_rejected(tmp_path: Path, caps
     assert lines
     for place in range(2):  # an invocation and a response
         for line in mutate_fields(lines[place]):
-            history = History((*lines[:place], line, *lines[place + 1 :]), ())
-            path.write_bytes(MAGIC + header + with_checksum(CONTROL.encode(history)))
+            history = HistoryBatch((*lines[:place], line, *lines[place + 1 :]), ())
+            path.write_bytes(CURRENT_HEADER + header + with_checksum(CONTROL.encode(history)))
             assert run(["check", str(path)]) in (0, 1, 2, 3), line
             output = capsys.readouterr()
             assert (output.out + output.err).replace("\n", "").isprintable(), line

@@ -21,7 +21,7 @@ from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
 from tests.tui.builders import MODES
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.values import counter_mark, value_mark
+from tui.modes.incidents.panes.values import cell_mark, counter_mark
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -43,14 +43,14 @@ def reword_verdict(run_dir):
 
 
 def styles(run):
-    cells = {(name, i): value_mark(run, name, i) for name, row in run.rows.items() for i in row}
+    cells = {(name, i): cell_mark(run, name, i) for name, row in run.rows.items() for i in row}
     return cells, [counter_mark(run, i) for i in range(len(run.counters))]
 
 
 def marked_rows(card, run_dir):
     """Return the names of the table's rows that are marked as part of a violation."""
     run = apply_updates(RunView(), load_updates(card, run_dir))
-    rows = MODES.load_selector("broken")(
+    rows = MODES.load_renderer("broken")(
         IncidentView(incident=build_incident_details(find_entry(SLUG)), runs={"broken": run}), UI, 100, 30
     )
     lines = ["".join(text for text, _ in row) for row in rows]

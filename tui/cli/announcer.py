@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from cluster.commands import display_command, verb_at
+from cluster.commands import display_command, find_leading_verb
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
@@ -49,7 +49,7 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
 
 def _describe_result(done: CommandDone) -> str:
     """Describe the result of a command."""
-    verb = verb_at(done.text)
+    verb = find_leading_verb(done.text)
     command = display_command(done.text)
     if done.outcome in OUTCOME_LABELS:
         return f"{OUTCOME_LABELS[done.outcome]}: {command}: {done.answer}."
@@ -69,7 +69,7 @@ def _describe_fault_end(past: PastFault) -> str:
 
 def _identify_state(view: ClusterView) -> Hashable:
     """Return a key for detecting state changes. It ignores counters, so that counting alone causes no announcement."""
-    return own_plain_text.identify_state(view) if view.is_own else situation_key(view)
+    return own_plain_text.identify_state(view) if view.has_user_nodes else situation_key(view)
 
 
 class Announcer:
@@ -135,7 +135,7 @@ class Announcer:
             return []
         self._announced = current
         self._pending = None
-        if view.is_own:
+        if view.has_user_nodes:
             self._new_fault_ids = []
             return [own_plain_text.describe_state(view)]
         text = sentence_for_screen_reader(view, self._new_fault_ids)

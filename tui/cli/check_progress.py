@@ -42,7 +42,7 @@ class ProgressPrinter(CheckObserver):
         if count > _RECORDS_PER_CLOCK_READ:
             self._report(f"sorting {count:,} records")
 
-    def checker_callback(self, operations: int) -> Callable[[int, int], None]:
+    def start_register_check(self, operations: int) -> Callable[[int, int], None]:
         """Return the checker's progress callback, which takes the operations checked and the search steps so far."""
 
         def report(checked: int, steps: int) -> None:
@@ -51,7 +51,7 @@ class ProgressPrinter(CheckObserver):
 
         return report
 
-    def report_checking(self, operations: int) -> None:
+    def start_workload_check(self, operations: int) -> None:
         self._report(f"checking {operations:,} operations")
 
     def end(self) -> None:

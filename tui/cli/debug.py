@@ -200,12 +200,12 @@ def command(
             seed=int(target),
             nodes=nodes,
             steps=steps,
-            faults=parse_fault_kinds(faults or default_faults),
-            mistakes=bugs,
+            fault_kinds=parse_fault_kinds(faults or default_faults),
+            injected_bugs=bugs,
             tuning=tuning,
             gossip_checks=gossip_checks,
             clients=clients,
-            calm=calm,
+            uniform_environment=calm,
             schedule=_read_schedule(script) if script else None,
         )
         check_setup(setup)
@@ -240,7 +240,7 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
         )
-    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, injected_bugs=bugs, tuning=tuning, turns=True)
+    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, injected_bugs=bugs, tuning=tuning, tracing=True)
     check_spec(spec)
     return spec
 
@@ -264,9 +264,9 @@ def _read_schedule(path: str) -> tuple[str, ...]:
 
 
 def _is_recording(path: str) -> bool:
-    from cluster.session.recording_format import MARK
+    from cluster.session.recording_format import HEADER_PREFIX
 
-    return starts_with(path, MARK)
+    return starts_with(path, HEADER_PREFIX)
 
 
 def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
@@ -274,13 +274,13 @@ def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recorded_trace import load_observed_run, load_recorded_run
     from cluster.telemetry.events import LabOpened
-    from cluster.telemetry.traffic import OWN
+    from cluster.telemetry.traffic import KIND_USER_NODES
 
     try:
         if recording.damage_warning:
             print_error(recording.damage_warning, GOOD)
         opened = recording.event(0)
-        is_own = isinstance(opened, LabOpened) and opened.kind == OWN
+        is_own = isinstance(opened, LabOpened) and opened.kind == KIND_USER_NODES
         run = load_observed_run(recording) if is_own else load_recorded_run(recording)
         if run.gap_warning:
             print_error(f"{path}: {run.gap_warning}", GOOD)

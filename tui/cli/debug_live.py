@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from cluster.causes.debugger import Answer, WriteFile
+from cluster.causes.debugger import CommandResult, WriteFile
 from cluster.core.types import Micros
 from cluster.telemetry.specs import LabSpec
 from tui.cli.debug_text import render_svg, run_and_report
@@ -93,9 +93,9 @@ class _BlockingDebugger:
         """The debugger's current position in the trace, as a step number."""
         return self._debugger.step
 
-    def answer(self, text: str) -> Answer:
+    def execute(self, text: str) -> CommandResult:
         """Run the debugger command `text`, and wait for its output."""
-        return self._run_on_lab_thread(self._debugger.execute(text))
+        return self._run_on_lab_thread(self._debugger.execute_live(text))
 
     def run_final_checks(self) -> None:
         """Heal all faults, so that the final checks run before the verdict is reported."""

@@ -76,7 +76,7 @@ async def _debug_live_lab(
     async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
         debugger.formats["svg"] = render_svg
         await _run_debugger_screen(LiveDebugRun(debugger), RunSource.LIVE, share)
-        lost = debugger.lost  # read before the normal shutdown closes the connection
+        lost = debugger.disconnect_reason  # read before the normal shutdown closes the connection
     if lost:
         return print_error(lost, ENVIRONMENT)
     return GOOD if debugger.run.violation is None else VIOLATION
@@ -95,15 +95,15 @@ async def _run_debugger_screen(
     from tui.cli.dashboard import build_app, run_app
     from tui.modes.debugger.mode import DebuggerMode
     from tui.modes.debugger.state import DebuggerState
-    from tui.modes.own.mode import OwnTimelineMode
+    from tui.modes.own.mode import UserNodeTimelineMode
     from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
-        app.context.controller(DebuggerMode).enter()
+        app.context.controller_for_class(DebuggerMode).enter()
 
     session = IdleSession()
-    ui = UiState(screen="timeline", has_lab=False).updated(DebuggerState(source=source))
-    mode = DebuggerMode(run) if own_lab is None else OwnTimelineMode(run)
+    ui = UiState(screen="timeline", has_lab=False).with_mode_state(DebuggerState(source=source))
+    mode = DebuggerMode(run) if own_lab is None else UserNodeTimelineMode(run)
     async with mirror_modes(share) as modes:
         app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))
         await run_app(app, session)

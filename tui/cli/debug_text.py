@@ -20,8 +20,8 @@ from typing import Protocol
 
 import msgspec
 
-from cluster.causes.debuggable_run import ViolationEvidence
-from cluster.causes.debugger import Answer, NotReached
+from cluster.causes.debuggable_run import ReportedViolation
+from cluster.causes.debugger import CommandResult, NotReached
 from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
@@ -39,7 +39,7 @@ class RunSummary(Protocol):
     @property
     def steps_available(self) -> int: ...
     @property
-    def violation(self) -> ViolationEvidence | None: ...
+    def violation(self) -> ReportedViolation | None: ...
     @property
     def violation_step(self) -> int: ...
 
@@ -51,7 +51,7 @@ class CommandDebugger(Protocol):
     def run(self) -> RunSummary: ...
     @property
     def step(self) -> int: ...
-    def answer(self, text: str) -> Answer:
+    def execute(self, text: str) -> CommandResult:
         """Execute one debugger command and return its output. Raise `UsageError` if the command fails."""
 
     def run_final_checks(self) -> None:
@@ -132,7 +132,7 @@ def run_commands(
     results: list[dict[str, object]] = []
     for line in lines:
         try:
-            answer = debugger.answer(line)
+            answer = debugger.execute(line)
         except (UsageError, OSError) as error:
             message = str(error) if isinstance(error, UsageError) else f"{error.filename}: {error.strerror}"
             results.append({"line": line, "ok": False, "step": debugger.step, "text": message})
@@ -181,7 +181,7 @@ def _read_prompt_line() -> str:
         return "quit"
 
 
-def _answer_to_json(answer: Answer) -> dict[str, object]:
+def _answer_to_json(answer: CommandResult) -> dict[str, object]:
     """Convert a command's output to a JSON object, with its lines joined in `text`."""
     data = msgspec.to_builtins(answer)
     assert isinstance(data, dict), "an answer is a record"

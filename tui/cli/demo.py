@@ -132,7 +132,10 @@ def command(
     require_terminal()
     return asyncio.run(
         _run_presentation(
-            UiState(screen="demo", ascii=ascii_only, has_lab=False).updated(demo), ensure_runs_dir(runs), theme, share
+            UiState(screen="demo", ascii=ascii_only, has_lab=False).with_mode_state(demo),
+            ensure_runs_dir(runs),
+            theme,
+            share,
         )
     )
 
@@ -221,7 +224,7 @@ def _load_headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
     specs = [_load_spec(slug) for slug in slugs]
     return tuple(
-        spec.demo.headline if spec.demo is not None else spec.report.task or spec.scenario.title for spec in specs
+        spec.demo.summary if spec.demo is not None else spec.report.goal or spec.scenario.title for spec in specs
     )
 
 
@@ -246,7 +249,7 @@ async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: Shar
     session = IdleSession()
     async with mirror_modes(share) as modes:
         options = DashboardOptions(
-            [IncidentsMode(runs_dir), *modes], lambda app: app.context.controller(DemoMode).enter()
+            [IncidentsMode(runs_dir), *modes], lambda app: app.context.controller_for_class(DemoMode).enter()
         )
         app = build_app(session, EMPTY, ui, theme, options)
         return INTERRUPTED if await run_app(app, session) else GOOD

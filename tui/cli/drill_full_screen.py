@@ -50,7 +50,7 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
     from tui.modes.drill.mode import DrillMode
 
     def begin(app: FaultlineApp) -> None:
-        app.context.controller(DrillMode).enter()
+        app.context.controller_for_class(DrillMode).enter()
         if list_resumable(drills_home()):
             app.show_toast(
                 with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`.")

@@ -106,8 +106,8 @@ async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan,
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if interactive:
         session.interactive = True
-        if spec.report.task:
-            print(wrap_labelled(f"Service objective: {spec.report.task}."))
+        if spec.report.goal:
+            print(wrap_labelled(f"Service objective: {spec.report.goal}."))
         print(wrap_labelled(_GREETING))
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal

@@ -11,7 +11,7 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.exported_names import exported_name
-from cluster.telemetry.traffic import OWN, StdinWritten
+from cluster.telemetry.traffic import KIND_USER_NODES, StdinWritten
 from cluster.text.escaping import escape_controls
 
 
@@ -47,7 +47,7 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
         lines = (
             map(to_json_record, recording.history())
             if kind == "history"
-            else map(_event_to_dict, recording.events(0, recording.count))
+            else map(_event_to_dict, recording.events(0, recording.event_count))
         )
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
@@ -65,8 +65,8 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
     from cluster.session.playback import Recording
 
     with closing(Recording(file)) as recording:
-        lab = recording.event(0) if recording.count else None
-        if not isinstance(lab, LabOpened) or lab.kind != OWN:
+        lab = recording.event(0) if recording.event_count else None
+        if not isinstance(lab, LabOpened) or lab.kind != KIND_USER_NODES:
             raise UsageError(f"--to stdin: {file} was not recorded by `faultline own`")
         if lab.servers:
             raise UsageError(
@@ -75,7 +75,7 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
         if node not in lab.nodes:
             raise UsageError(f"--to stdin requires --node (choose from {', '.join(lab.nodes)})")
         starts = 0
-        for event in recording.events(0, recording.count):
+        for event in recording.events(0, recording.event_count):
             if isinstance(event, StdinWritten) and event.node == node:
                 starts = max(starts, event.epoch)
                 if event.epoch == start_number:

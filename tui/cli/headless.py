@@ -46,7 +46,7 @@ def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: b
     """
     run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines))
     reporter = run.reporter
-    document = reporter.document()
+    document = reporter.build_report()
     document["set"] = dict(spec.tuning)
     if run.is_kept:
         document["kept"] = run.lab

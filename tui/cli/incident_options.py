@@ -49,9 +49,9 @@ def complete_incident(ctx: click.Context, param: click.Parameter, incomplete: st
     from click.shell_completion import CompletionItem
 
     from scenarios.catalog import load_pack_specs
-    from scenarios.original_reports import load_report_rows
+    from scenarios.original_reports import load_incident_summaries
 
-    slugs = [*(row.slug for row in load_report_rows()), *(spec.slug for spec in load_pack_specs())]
+    slugs = [*(row.slug for row in load_incident_summaries()), *(spec.slug for spec in load_pack_specs())]
     matches = [CompletionItem(slug) for slug in slugs if slug.startswith(incomplete)]
     return matches or [CompletionItem(incomplete, type="dir")]
 
@@ -117,7 +117,7 @@ def ensure_runs_dir(requested: str) -> Path:
 
 def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
-    from scenarios.run.backend_overrides import check_urls
+    from scenarios.run.backend_overrides import parse_backend_overrides
 
     urls_by_name: dict[str, tuple[str, ...]] = {}
     for text in option_values:
@@ -126,7 +126,7 @@ def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str
         if not equals or not name.isalnum():  # do not echo the value: it may contain a password
             raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(spec.backends) or 'none'}")
         urls_by_name[name] = (*urls_by_name.get(name, ()), urls)
-    return check_urls(spec.backends, urls_by_name, spec.slug)
+    return parse_backend_overrides(spec.backends, urls_by_name, spec.slug)
 
 
 def probe_backends(

@@ -17,7 +17,7 @@ def command(runs: str, as_json: bool) -> int:
 
     The exit code is 2 if an incident spec is invalid.
     """
-    from scenarios.catalog import errors_of_unlisted, list_entries, scan_specs
+    from scenarios.catalog import errors_without_entry, list_entries, scan_specs
     from scenarios.verdict.incident_list import format_incident_list, incident_list_to_json
     from scenarios.verdict.verdicts import last_runs
 
@@ -28,6 +28,6 @@ def command(runs: str, as_json: bool) -> int:
     print_result(
         incident_list_to_json(listed, last), lambda: wrap_report(format_incident_list(listed, last)), as_json=as_json
     )
-    for error in errors_of_unlisted(catalog):
+    for error in errors_without_entry(catalog):
         print_progress(error)
     return USAGE if catalog.has_errors else GOOD

@@ -95,11 +95,11 @@ async def _start_and_show(
     sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
-    if spec.turns:
+    if spec.tracing:
         session.buffer_trace()  # the nodes start before the dashboard does
-    ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
+    ui = UiState(ascii=ascii_only).with_mode_fields(LabState, recording=bool(spec.record))
     script = ScriptTracker(script_steps, session.name)
-    if session.initial.is_own:
+    if session.initial.has_user_nodes:
         await loading
         code = await _show_session(session, session.initial, ui, theme, script, modes=modes)
     else:
@@ -107,7 +107,7 @@ async def _start_and_show(
             session.preview_events(splash.feed)
             await loading
             code = await _show_session(
-                session, session.initial, ui, theme, script, splash, is_traced=spec.turns, modes=modes
+                session, session.initial, ui, theme, script, splash, is_traced=spec.tracing, modes=modes
             )
     _report_if_still_running(session)
     if spec.record:
@@ -144,7 +144,7 @@ async def _show_session(
     from tui.app import DashboardOptions
 
     script = script or ScriptTracker()
-    if initial_view.is_own:
+    if initial_view.has_user_nodes:
         return await _show_user_supplied_lab(session, initial_view, ui, theme, script, modes)
     options = DashboardOptions([IncidentsMode(runs_home()), *modes], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial_view, ui, theme, options)
@@ -177,10 +177,10 @@ async def _show_user_supplied_lab(
     from cluster.text.output_files import write_atomically
     from tui.app import DashboardOptions
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
-    from tui.modes.own.mode import OwnTimelineMode
+    from tui.modes.own.mode import UserNodeTimelineMode
     from tui.shell.store import Store
 
-    timeline = OwnTimelineMode(save_export=lambda name, data: write_atomically(Path(name), data))
+    timeline = UserNodeTimelineMode(save_export=lambda name, data: write_atomically(Path(name), data))
     app = build_app(session, initial_view, ui, theme, DashboardOptions([timeline, *modes]))
     store = app.store
     export_lab_metrics(lambda: store.view)
@@ -213,7 +213,7 @@ def _collect_trace(app: FaultlineApp) -> None:
     """Start collecting the nodes' messages now, so that the timeline tab is not empty when the user opens it."""
     from tui.modes.debugger.mode import DebuggerMode
 
-    app.context.controller(DebuggerMode).collect_trace()
+    app.context.controller_for_class(DebuggerMode).collect_trace()
 
 
 def _uses_ascii(ui: UiState) -> bool:

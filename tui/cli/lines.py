@@ -195,7 +195,7 @@ class LineClient:
         """Process and announce events until the lab stops or the connection is lost."""
         try:
             async for batch in self._session.events():
-                self.store.feed(batch)
+                self.store.apply_events(batch)
                 for line in describe_command_results(batch, self._session.name):
                     print_line(line)
                 self._print_announcements()
@@ -252,7 +252,7 @@ class LineClient:
             for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
                 print_line(text)
         elif node := _find_node(self.store.view, line):
-            describe = own_plain_text.describe_node if self.store.view.is_own else plain_text.describe_node
+            describe = own_plain_text.describe_node if self.store.view.has_user_nodes else plain_text.describe_node
             print_line(plain_text.spell_out_symbols(describe(self.store.view, node)))
         else:
             self._validate_and_enqueue(line)
@@ -339,7 +339,7 @@ class LineClient:
 
         def stop() -> None:
             os.kill(os.getpid(), signal.SIGSTOP)
-            self._session.resume_events(self.store.jump)
+            self._session.resume_events(self.store.replace_cluster_view)
 
         self._session.pause_events()
         asyncio.get_running_loop().call_later(SEND_BEFORE_SUSPEND_S, stop)
@@ -361,7 +361,7 @@ def _find_node(view: ClusterView, name: str) -> str:
 
 
 def _select_queries(view: ClusterView) -> Queries:
-    return OWN_QUERIES if view.is_own else QUERIES
+    return OWN_QUERIES if view.has_user_nodes else QUERIES
 
 
 def _format_help(topic: str, view: ClusterView) -> list[str]:

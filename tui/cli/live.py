@@ -10,7 +10,7 @@ import click
 
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import TuningChange
 from cluster.commands.verbs import VERBS
 from cluster.commands.verbs.scripting import NODE_STATES
@@ -49,7 +49,7 @@ def _format_command_list() -> str:
 
 
 def _format_tunable_fields() -> str:
-    return "\n".join(f"  {field.name:<18}{field.valid_values}" for field in TUNABLE_FIELDS.values())
+    return "\n".join(f"  {field.name:<18}{field.valid_values}" for field in TUNABLE_PARAMETERS.values())
 
 
 EPILOG = f"""\b
@@ -231,7 +231,7 @@ def command(
         injected_bugs=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
         keep=keep,
         record=record,
-        turns=messages,
+        tracing=messages,
         data_dir=data,
         base_port=base_port or 0,
         workload_rate=rate,

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from scenarios.drill.effects import Effects
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
-    from scenarios.verdict.matrix import Row
+    from scenarios.verdict.matrix import RunResult
     from scenarios.watch.request import RunOptions
 
 
@@ -62,7 +62,7 @@ def command(
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.spec.settings import resolve_settings
     from scenarios.verdict.drill_warnings import served_warning
-    from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
+    from scenarios.verdict.matrix import build_run_result, build_table, format_matrix, name_of_run, skip_reason_by_run
 
     incident = load_incident(slug)
     runs_path = ensure_runs_dir(runs)
@@ -71,7 +71,7 @@ def command(
     requested_backends = parse_backends(backends, spec)
     skip_reasons = {
         settings: reason or why_unusable(spec, resolve_settings(spec, "broken", settings), requested_backends)
-        for settings, reason in plan_runs(spec).items()
+        for settings, reason in skip_reason_by_run(spec).items()
     }
     plans: list[tuple[str, str, tuple[str, ...]]] = [("broken", "broken", ())]
     plans += [(name_of_run(settings), "broken", settings) for settings, reason in skip_reasons.items() if not reason]
@@ -80,10 +80,12 @@ def command(
     urls, scale = probe_backends(
         backends, spec, [resolve_settings(spec, variant, settings) for _, variant, settings in plans], scale
     )
-    rows: list[Row] = []
+    rows: list[RunResult] = []
     for number, (label, variant, settings) in enumerate(plans, 1):
         print_progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
-        rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), is_first=not rows)))
+        rows.append(
+            build_run_result(label, run_incident(RunOptions(variant, settings, seed, scale, urls), is_first=not rows))
+        )
     skipped = {name_of_run(settings): reason for settings, reason in skip_reasons.items() if reason}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
@@ -105,15 +107,15 @@ def command(
 
 
 def _measure_mitigations(
-    spec: IncidentSpec, rows: Sequence[Row], options: RunOptions, run_incident: Callable[..., Outcome]
+    spec: IncidentSpec, rows: Sequence[RunResult], options: RunOptions, run_incident: Callable[..., Outcome]
 ) -> Effects:
     """Collect the effect of each mitigation, and search for the minimal fix."""
     from scenarios.drill import effects as e
     from scenarios.drill.releases import are_compatible
-    from scenarios.verdict.matrix import name_of_run, plan_runs
+    from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
 
-    changes = {name_of_run(settings): settings for settings in plan_runs(spec)}
-    measured = {row.changed: e.measure_run(spec, changes[row.changed], row.outcome) for row in rows[1:-1]}
+    changes = {name_of_run(settings): settings for settings in skip_reason_by_run(spec)}
+    measured = {row.run_name: e.measure_run(spec, changes[row.run_name], row.outcome) for row in rows[1:-1]}
 
     def is_fix(settings: tuple[str, ...]) -> bool:
         label = " ".join(settings)
@@ -127,9 +129,7 @@ def _measure_mitigations(
     # A staged setting configures the failure rather than the service, so it is not a mitigation.
     adjustable = {setting.name for setting in spec.settings if not setting.configures_failure}
     single_changes = tuple(
-        item
-        for item in measured.values()
-        if len(item.settings) == 1 and item.settings[0].partition("=")[0] in adjustable
+        item for item in measured.values() if len(item.changes) == 1 and item.changes[0].partition("=")[0] in adjustable
     )
     unmitigated = e.measure_run(spec, (), rows[0].outcome)
     print_progress(f"{spec.slug}: repeating the broken run to measure run-to-run variance …")
@@ -137,7 +137,7 @@ def _measure_mitigations(
     if repeats[0].violations.count != unmitigated.violations:
         repeats += [run_incident(options, is_first=False) for _ in range(2)]
     repeat_counts = tuple(outcome.violations.count for outcome in repeats if outcome.verdict == unmitigated.verdict)
-    minimal_fix = e.find_minimal_fix(e.fixed_settings(spec), is_fix)
+    minimal_fix = e.find_minimal_fix(e.changes_to_fixed_variant(spec), is_fix)
     effects = e.Effects(
         e.FORMAT,
         spec.slug,
@@ -148,7 +148,7 @@ def _measure_mitigations(
         repeat_violations=repeat_counts,
     )
     if effects.minimal_fix:
-        combinations = ((item, (*effects.minimal_fix, item)) for item in effects.neutral_settings)
+        combinations = ((item, (*effects.minimal_fix, item)) for item in effects.neutral_changes)
         effects = replace(
             effects, harmless=tuple(item for item, both in combinations if are_compatible(spec, both) and is_fix(both))
         )

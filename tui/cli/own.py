@@ -14,7 +14,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.maelstrom.topology import TOPOLOGIES
 from cluster.maelstrom.workloads import WORKLOADS
-from cluster.telemetry.specs import SEED_MAX, LabSpec, OwnSpec
+from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error
@@ -191,10 +191,10 @@ def command(**options: Any) -> int:
     The run is headless if there is no terminal, or if you pass a headless-only option.
     """
     spec = build_lab_spec(options)
-    assert spec.own is not None
+    assert spec.user_nodes is not None
     steps = _load_script(options["script"], spec)
     for_us = _headless_duration_us(options["for_us"], steps)
-    _warn_about_unused_options(options, spec.own)
+    _warn_about_unused_options(options, spec.user_nodes)
     if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
         from tui.cli.own_headless import OutputOptions, run_own_headless
 
@@ -209,9 +209,9 @@ def command(**options: Any) -> int:
 
     from tui.cli.lab_dashboard import start_and_show_lab
 
-    own = replace(spec.own, for_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
+    own = replace(spec.user_nodes, duration_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
     return start_and_show_lab(
-        replace(spec, own=own),
+        replace(spec, user_nodes=own),
         steps,
         theme=options["theme"],
         ascii_only=options["ascii_only"],
@@ -220,7 +220,7 @@ def command(**options: Any) -> int:
     )
 
 
-def _warn_about_unused_options(options: dict[str, Any], own: OwnSpec) -> None:
+def _warn_about_unused_options(options: dict[str, Any], own: UserNodeOptions) -> None:
     """Name the options that have no effect. They are not errors, because Maelstrom accepts them."""
     for name, workloads in _WORKLOADS_BY_OPTION.items():
         if options[name] is not None and own.workload not in workloads:
@@ -243,7 +243,7 @@ def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     from cluster.session.server_spec import dialect_of
 
     name, text = read_script(path)
-    return parse_script_lines(text, name, spec.members, dialect_of(spec))
+    return parse_script_lines(text, name, spec.node_names, dialect_of(spec))
 
 
 def _headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:

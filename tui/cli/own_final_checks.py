@@ -15,7 +15,7 @@ from cluster.telemetry.own_report import verdict_name
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.traffic import FINISHING, RUNNING
+from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.headless import stop_on_signals
@@ -31,7 +31,7 @@ def needs_final_checks(store: Store) -> bool:
 
 
 def _is_unfinished(view: ClusterView) -> bool:
-    return view.traffic.phase in (RUNNING, FINISHING)
+    return view.traffic.phase in (PHASE_RUNNING, PHASE_FINISHING)
 
 
 async def run_final_checks(session: Session, store: Store) -> bool:
@@ -55,7 +55,7 @@ async def run_final_checks(session: Session, store: Store) -> bool:
 async def _finish(session: Session, store: Store) -> None:
     await session.submit("finish")
     async for batch in session.events():
-        store.feed(batch)
+        store.apply_events(batch)
         if not _is_unfinished(store.view):
             return
 

@@ -19,7 +19,15 @@ from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.specs import SEED_MAX, LabSpec
-from cluster.telemetry.traffic import DELIVERED, FAILED, FINISHED, RUNNING, STARTING, MessagesLogged, StderrLogged
+from cluster.telemetry.traffic import (
+    MESSAGE_DELIVERED,
+    PHASE_FAILED,
+    PHASE_FINISHED,
+    PHASE_RUNNING,
+    PHASE_STARTING,
+    MessagesLogged,
+    StderrLogged,
+)
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
@@ -43,11 +51,11 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
 
     With `as_json`, only the last report is printed.
     """
-    assert spec.own is not None
+    assert spec.user_nodes is not None
     document: dict[str, Any] = {}
     for number in range(runs_max):
         seed = None if spec.seed is None else (spec.seed + number) % (SEED_MAX + 1)
-        run_spec = replace(spec, seed=seed, own=replace(spec.own, log_dir=create_log_dir()))
+        run_spec = replace(spec, seed=seed, user_nodes=replace(spec.user_nodes, log_dir=create_log_dir()))
         run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
         document = build_own_document(run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code))
@@ -88,7 +96,7 @@ async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: Out
         await asyncio.wait({receiver, *waits}, return_when=asyncio.FIRST_COMPLETED)
         for task in (scenario, *waits):
             task.cancel()
-        has_failed = run.phase == FAILED
+        has_failed = run.phase == PHASE_FAILED
         await session.close(end=has_failed)
         if has_failed or not run.reporter.view.kept:
             await asyncio.wait({receiver}, timeout=LAB_STOP_TIMEOUT_S)
@@ -130,17 +138,17 @@ class OwnRun:
             await self._batch_received.wait_for(condition)
 
     async def wait_until_ended(self) -> None:
-        await self._wait_until(lambda: self.phase in (FINISHED, FAILED))
+        await self._wait_until(lambda: self.phase in (PHASE_FINISHED, PHASE_FAILED))
 
     async def run_scenario(self, duration_us: Micros) -> None:
         """Wait for the nodes, run the script, wait until `duration_us` has passed, and start the final checks."""
-        await self._wait_until(lambda: self.phase != STARTING)
-        if self.phase == RUNNING:
+        await self._wait_until(lambda: self.phase != PHASE_STARTING)
+        if self.phase == PHASE_RUNNING:
             for line in format_client_addresses(self.reporter.view):
                 print_error(line, GOOD)
         async with asyncio.TaskGroup() as tasks:
             script = tasks.create_task(self._run_script(duration_us))
-            await self._wait_until(lambda: self.phase != RUNNING)  # a nemesis run finishes at its first violation
+            await self._wait_until(lambda: self.phase != PHASE_RUNNING)  # a nemesis run finishes at its first violation
             script.cancel()
 
     async def _run_script(self, duration_us: Micros) -> None:
@@ -157,7 +165,7 @@ class OwnRun:
         environment = self._lost
         if view.closed and not view.clean:
             environment = environment or f"the lab did not shut down cleanly: {view.closed}"
-        elif self.phase != FINISHED and not self.is_interrupted:
+        elif self.phase != PHASE_FINISHED and not self.is_interrupted:
             environment = environment or f"the lab ended early: {view.closed}"
         return derive_own_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
 
@@ -174,7 +182,7 @@ class OwnRun:
                 if output.log_send and record.id > self._last_printed_id:
                     self._last_printed_id = record.id
                     self._print(record.sent_us, f"send {text}")
-                if output.log_receive and record.state == DELIVERED:
+                if output.log_receive and record.state == MESSAGE_DELIVERED:
                     self._print(record.changed_us, f"recv {text}")
             if event.skipped:
                 self._print(event.at_us, f"({event.skipped} messages above the rate limit are not shown)")

@@ -16,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.servers.loading import is_server_file
 from cluster.supervisor.own.options import parse_clients, parse_leader, parse_nodes, resolve_command, user_python_path
-from cluster.telemetry.specs import LabSpec, OwnSpec
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli import own_options
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
@@ -68,10 +68,10 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
         options=_parse_shared_options(options, command=()),
     )
-    assert spec.own is not None
-    assert spec.own.servers is not None
-    own_options.check_nemesis(spec.own.nemesis, spec.nodes)
-    with_client = sum(server.client is not None for server in spec.own.servers.servers)
+    assert spec.user_nodes is not None
+    assert spec.user_nodes.servers is not None
+    own_options.check_nemesis(spec.user_nodes.nemesis, spec.nodes)
+    with_client = sum(server.client is not None for server in spec.user_nodes.servers.servers)
     return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
 
 
@@ -86,7 +86,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
     own_options.check_nemesis(own.nemesis, len(nodes))
     return LabSpec(
         nodes=len(nodes),
-        members=nodes,
+        node_names=nodes,
         initial_voters=nodes,
         seed=options["seed"],
         keep=options["keep"],
@@ -94,11 +94,11 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         workload_rate=options["rate"],
         clients=parse_clients(options["clients"], len(nodes)),
         preloads=("cluster.router.process",),
-        own=own,
+        user_nodes=own,
     )
 
 
-def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> OwnSpec:
+def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> UserNodeOptions:
     """Parse the workload, network and fault options. `command` is the node program, or () for a server file."""
     from cluster.check.workloads.consistency import parse_consistency
 
@@ -106,7 +106,7 @@ def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -
     if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
         raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")
     leader_type, leader_field = parse_leader(options["leader"])
-    return OwnSpec(
+    return UserNodeOptions(
         command=command,
         workload=options["workload"] or "lin-kv",
         python_path=user_python_path(),

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 
-from cluster.commands.quantities import read_duration, read_number
+from cluster.commands.quantities import parse_duration, parse_number
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
@@ -30,8 +30,8 @@ class Latency(click.ParamType[Micros]):
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> Micros:
         text = str(value)[:40]
-        number = read_number(text)
-        latency_us = read_duration(text) if number is None else round(number * MS)
+        number = parse_number(text)
+        latency_us = parse_duration(text) if number is None else round(number * MS)
         if latency_us is None or not 0 <= latency_us <= _LATENCY_MAX_US:
             self.fail(f"expected a delay from 0 to 60s, such as 100ms, got {text!r}", param, ctx)
         return latency_us
@@ -40,7 +40,7 @@ class Latency(click.ParamType[Micros]):
 def parse_availability(text: str) -> float:
     """Return the required ratio of successful operations, or 0 if there is no requirement."""
     word = text.strip().lower()
-    ratio = {"": 0.0, "total": 1.0}.get(word, read_number(word[:40]))
+    ratio = {"": 0.0, "total": 1.0}.get(word, parse_number(word[:40]))
     if ratio is None or (word and not 0 < ratio <= 1):
         raise UsageError(f"--availability: expected 'total' or a ratio greater than 0 and at most 1, got {text[:40]!r}")
     return ratio

@@ -24,7 +24,7 @@ from scenarios.verdict.expectations import compare_pair
 from scenarios.verdict.verdicts import last_good_pair
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 
 LONG_WAIT_S = 10.0  # the report suggests how to fill a wait that is longer than this
@@ -72,7 +72,7 @@ class Rehearsal:
         began_s = time.monotonic()
         self._runs.select(slug)
         async with asyncio.TaskGroup() as tasks:
-            running = tasks.create_task(self._runs.run(slug, SIDES, hold_workload=True))
+            running = tasks.create_task(self._runs.run(slug, VARIANTS, for_demo=True))
             running.add_done_callback(lambda _: self._view_changed.set())
             await self._wait_until(lambda: self._is_ready("broken"), running)
             startup_s = time.monotonic() - began_s
@@ -103,17 +103,17 @@ class Rehearsal:
 
     def _build_result(self, slug: str, startup_s: float, gap_s: float, elapsed_s: float) -> RehearsalResult:
         runs = self._runs.view.runs
-        outcomes = [runs[side].outcome for side in SIDES if side in runs]
-        verdicts = {side: _format_verdict(runs[side].outcome if side in runs else None) for side in SIDES}
+        outcomes = [runs[side].outcome for side in VARIANTS if side in runs]
+        verdicts = {side: _format_verdict(runs[side].outcome if side in runs else None) for side in VARIANTS}
         failure = next(
             (
                 f"{variant_name(side)}: {runs[side].lost_reason}"
-                for side in SIDES
+                for side in VARIANTS
                 if side in runs and runs[side].lost_reason
             ),
             "",
         )
-        broken, fixed = outcomes if len(outcomes) == len(SIDES) else (None, None)
+        broken, fixed = outcomes if len(outcomes) == len(VARIANTS) else (None, None)
         pair = (
             compare_pair(load_incident(slug).spec, broken, fixed) if broken is not None and fixed is not None else None
         )

@@ -62,14 +62,14 @@ def command(
         return _print_as_text(file)
     playback = open_playback(file)
     require_terminal()
-    if playback.note:
-        print(f"faultline: {playback.note}", file=sys.stderr)
+    if playback.damage_warning:
+        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
     ui = UiState(
         mode="REPLAY",
         observer=True,
         paused=True,
         ascii=ascii_only,
-        status=StatusText(playback.note.removeprefix(f"{file}: ")),
+        status=StatusText(playback.damage_warning.removeprefix(f"{file}: ")),
     )
     return show_recording(playback, playback.initial, ui, theme, share)
 
@@ -84,12 +84,12 @@ def _print_as_text(file: str) -> int:
     from tui.widgets.drawing.spans import duration
 
     playback = open_playback(file)
-    if playback.note:
-        print(f"faultline: {playback.note}", file=sys.stderr)
+    if playback.damage_warning:
+        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
     view = EMPTY
     announcer = Announcer()
     with closing(playback.recording) as recording:
-        for number in range(recording.count):
+        for number in range(recording.event_count):
             view = fold(view, recording.event(number))
             for line in announcer.poll(view, view.latest_event_us):
                 print(mask_controls(f"{spell_out_symbols(duration(view.now_us - recording.began_us))}: {line}"))
@@ -110,7 +110,7 @@ def _list_chapters(file: str, as_json: bool) -> int:
         length_us = playback.length_us
     document = {
         "length_s": length_us / SECOND,
-        "note": playback.note,
+        "note": playback.damage_warning,
         "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
     }
     lines = [
@@ -120,19 +120,19 @@ def _list_chapters(file: str, as_json: bool) -> int:
     if outline.is_uneventful:
         lines.append("no faults or other events in this recording")
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
-    if playback.note and not as_json:
-        print(f"faultline: {playback.note}", file=sys.stderr)
+    if playback.damage_warning and not as_json:
+        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
     return 0
 
 
 def open_playback(file: str) -> Playback:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
-    from cluster.session.recording_format import MARK
+    from cluster.session.recording_format import HEADER_PREFIX
     from cluster.sim.repro import REPRO_BYTES_MAX, decode_repro
     from tui.cli.repro_files import open_as_recording
 
-    data = b"" if starts_with(file, MARK) else read_input(file, REPRO_BYTES_MAX)
+    data = b"" if starts_with(file, HEADER_PREFIX) else read_input(file, REPRO_BYTES_MAX)
     return (
         Playback(open_as_recording(decode_repro(data, file), file))
         if _looks_like_json_object(data)

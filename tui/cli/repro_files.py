@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 
 from cluster.session.journal import Journal
 from cluster.session.recording import Recording
-from cluster.session.recording_format import MARK
+from cluster.session.recording_format import HEADER_PREFIX
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
 from cluster.telemetry.check_names import display_check
@@ -21,7 +21,7 @@ from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 
 # A version 4 repro stores its recording in version 1 of the recording format, but without this file header.
-_RECORDING_HEADER = MARK + b"1\n"
+_RECORDING_HEADER = HEADER_PREFIX + b"1\n"
 
 
 def load_repro(path: str) -> Repro:

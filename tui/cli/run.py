@@ -72,7 +72,7 @@ def command(
     if exact:
         if scale not in (None, 1.0):
             raise UsageError("--exact cannot be combined with --scale")
-        scale = incident.spec.scenario.exact_scale
+        scale = incident.spec.scenario.original_time_scale
         if not as_json:
             duration_s = incident.spec.scenario.duration_s * scale
             print_progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")

@@ -30,7 +30,7 @@ class RunAnnouncer:
     def on_view_change(self, view: IncidentView) -> None:
         """Print a sentence if the run's state has changed since the last sentence."""
         run = view.runs.get(self._side)
-        if run is None or self._side not in view.running_sides or run.description is None:
+        if run is None or self._side not in view.running_variants or run.description is None:
             return
         state = _identify_run_state(run)
         if state != self._announced_state:

@@ -21,7 +21,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.cli.exits import GOOD
-from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.tools.screenshots.catalog import (
@@ -118,7 +118,7 @@ def _capture_incident(shot: IncidentShot, runs_dir: Path, out_dir: Path) -> None
     from tui.tools.screenshots.svg import write_svg_and_png
 
     view = asyncio.run(_load_or_run_pair(shot, runs_dir))
-    ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
+    ui = UiState(screen=shot.screen).with_mode_state(IncidentState(slug=shot.slug))
     write_svg_and_png(
         asyncio.run(capture_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
@@ -145,7 +145,7 @@ async def _capture_drill(runs_dir: Path, out_dir: Path) -> None:
         backends={},
         runs_dir=runs_dir,
         history_dir=None,
-        effects_dir=None,
+        matrix_results_dir=None,
         blind=True,
     )
     drill = DrillRun(options)
@@ -176,7 +176,9 @@ async def _capture_debugger(out_dir: Path) -> None:
     from tui.tools.screenshots.svg import write_svg_and_png
 
     shot = DEBUG_SHOT
-    setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
+    setup = Setup(
+        seed=shot.seed, uniform_environment=True, clients=1, fault_kinds=(), steps=3_000, schedule=shot.schedule
+    )
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.advance()
     screenshot = await capture_dashboard(
@@ -195,12 +197,12 @@ async def _load_or_run_pair(shot: IncidentShot, runs_dir: Path) -> IncidentView:
     )
     await incident_runs.load_catalog()
     await incident_runs.select_and_load(shot.slug)
-    if incident_runs.view.runs.keys() != set(SIDES):
+    if incident_runs.view.runs.keys() != set(VARIANTS):
         _print_progress(f"running the broken and fixed variants of {shot.slug}")
-        await incident_runs.run(shot.slug, SIDES)
+        await incident_runs.run(shot.slug, VARIANTS)
     verdicts = [
         run_view.outcome.verdict if run_view.outcome is not None else ""
-        for run_view in map(incident_runs.view.runs.__getitem__, SIDES)
+        for run_view in map(incident_runs.view.runs.__getitem__, VARIANTS)
     ]
     if verdicts != ["FAIL", "PASS"]:
         raise EnvironmentFailed(
@@ -253,7 +255,8 @@ def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
 
     with contextlib.closing(Recording(str(path))) as recording:
         views = {
-            shot.name: view_when(recording.events(0, recording.count), shot.condition, shot.delay_us) for shot in shots
+            shot.name: view_when(recording.events(0, recording.event_count), shot.condition, shot.delay_us)
+            for shot in shots
         }
     return {name: view for name, view in views.items() if view is not None}
 

@@ -32,7 +32,7 @@ def is_cluster_ready(view: ClusterView) -> bool:
 
     User-supplied nodes are ready once all have acknowledged the `init` message of the Maelstrom protocol.
     """
-    if view.is_own:
+    if view.has_user_nodes:
         return bool(view.traffic.started_us)
     known = view.nodes.values()
     return (
@@ -57,7 +57,7 @@ async def run_script_when_ready(store: Store, session: Session, script: ScriptTr
     check_ready()
     await ready.wait()
     # The workload and `--for` of user-supplied nodes may have started while the dashboard was still loading.
-    late_us = max(0, now_us() - store.view.traffic.started_us) if store.view.is_own else 0
+    late_us = max(0, now_us() - store.view.traffic.started_us) if store.view.has_user_nodes else 0
     await run_script(session, script, asyncio.get_running_loop().time() - late_us / SECOND)
 
 
@@ -71,7 +71,7 @@ async def run_script(session: Session, script: ScriptTracker, time_zero_s: float
 
 def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunVerdict:
     """Return the verdict of a run that the user ended. Lines that had not finished by then do not count."""
-    if view.is_own:
+    if view.has_user_nodes:
         from cluster.telemetry.own_report import derive_own_verdict
 
         return derive_own_verdict(view, script.results.snapshot(), is_interactive=True)

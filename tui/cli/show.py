@@ -15,13 +15,22 @@ from tui.cli.wrapping import wrap_report
 def command(slug: str, as_json: bool) -> int:
     """Describe an incident: its original report, settings, faults and symptoms."""
     from scenarios.catalog import find_entry
-    from scenarios.verdict.incident_description import format_report_row, format_spec, report_row_to_json, spec_to_json
+    from scenarios.verdict.incident_description import (
+        format_spec,
+        format_unimplemented_incident,
+        spec_to_json,
+        unimplemented_incident_to_json,
+    )
 
     found = find_entry(slug)
     if found.error:
         raise UsageError(found.error)
     if (spec := found.spec) is None:
-        print_result(report_row_to_json(found.row), lambda: wrap_report(format_report_row(found.row)), as_json=as_json)
+        print_result(
+            unimplemented_incident_to_json(found.row),
+            lambda: wrap_report(format_unimplemented_incident(found.row)),
+            as_json=as_json,
+        )
     else:
         print_result(spec_to_json(spec), lambda: wrap_report(format_spec(spec)), as_json=as_json)
     return 0

@@ -215,7 +215,7 @@ def _exit_status(totals: SweepTotals, seed_count: int) -> tuple[int, str]:
     if not totals.interrupted:
         verdict = totals.derive_verdict()
         return int(verdict.code), verdict.reason
-    progress = f"interrupted after {totals.seeds:,} of {seed_count:,} seeds"
+    progress = f"interrupted after {totals.seed_count:,} of {seed_count:,} seeds"
     return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
 
 
@@ -236,7 +236,7 @@ class _Progress:
         now_s = time.monotonic()
         if now_s - self._shown_s < (0.2 if self._is_terminal else _PROGRESS_INTERVAL_S * 5):
             return
-        left_s = totals.wall_s * (self._seeds - totals.seeds) / max(1, totals.seeds)
+        left_s = totals.wall_s * (self._seeds - totals.seed_count) / max(1, totals.seed_count)
         if not self._advised and totals.wall_s > _PROGRESS_INTERVAL_S and left_s > SUGGEST_COMPILE_REMAINING_S:
             self._advised = True
             self.end()
@@ -249,7 +249,7 @@ class _Progress:
         self._line_shown = self._is_terminal
         rate = totals.messages / max(totals.wall_s, 1e-9)
         line = (
-            f"{totals.seeds}/{self._seeds} seeds, {totals.steps:,} steps, "
+            f"{totals.seed_count}/{self._seeds} seeds, {totals.steps:,} steps, "
             f"{rate:,.0f} messages/s, {totals.violating_seeds} failing"
         )
         sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")

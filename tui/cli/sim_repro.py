@@ -97,9 +97,9 @@ def _violation_from_repro(repro: Repro) -> _Violation:
 
 def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     result = search_for_violation(repro, seeds)
-    if result.found is None:
-        return _SearchResult(result.runs)
-    smallest = shrink(result.found)
+    if result.violating_run is None:
+        return _SearchResult(result.run_count)
+    smallest = shrink(result.violating_run)
     saved = str(file)
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -107,13 +107,13 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     except OSError as error:
         print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
         saved = ""
-    return _SearchResult(result.runs, smallest.setup.seed, _violation_from_outcome(smallest), saved)
+    return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved)
 
 
 def _build_json_report(repro: Repro, outcome: Outcome | None, search: _SearchResult | None) -> dict[str, object]:
     return {
         "seed": repro.setup.seed,
-        "mistakes": repro.setup.mistakes,
+        "mistakes": repro.setup.injected_bugs,
         **msgspec.structs.asdict(_violation_from_outcome(outcome)),
         "same": is_same_run(repro, outcome),
         "trace_hash": "" if outcome is None else outcome.trace_hash,
@@ -149,12 +149,12 @@ def _format_report(repro: Repro, path: str, outcome: Outcome | None, search: _Se
 def _format_setup(repro: Repro) -> Iterator[str]:
     setup = repro.setup
     yield f"seed {setup.seed}, {setup.nodes} nodes"
-    if setup.mistakes:
-        yield f"injected bugs: {', '.join(setup.mistakes)}"
+    if setup.injected_bugs:
+        yield f"injected bugs: {', '.join(setup.injected_bugs)}"
     if setup.tuning:
         yield f"settings: {', '.join(f'{field}={value}' for field, value in setup.tuning)}"
-    if setup.schedule is None and setup.faults:
-        yield f"faults: random ({', '.join(map(display_fault_kind, setup.faults))})"
+    if setup.schedule is None and setup.fault_kinds:
+        yield f"faults: random ({', '.join(map(display_fault_kind, setup.fault_kinds))})"
     elif not setup.schedule and not setup.script:
         yield "faults: none"
     for label, lines in (("faults", setup.schedule), ("script", setup.script), ("debugger changes", setup.overrides)):

@@ -23,7 +23,7 @@ def format_exit_summary(view: ClusterView) -> str:
     """Summarize a lab in one line when the user quits: run time, faults, operations and check results."""
     if view.lab is None:
         return "the lab did not start"
-    if view.is_own:
+    if view.has_user_nodes:
         from tui.cli.own_report import format_own_exit_summary
 
         return format_own_exit_summary(view)
@@ -56,7 +56,7 @@ def format_lab_status(view: ClusterView) -> str:
         return "starting"
     minutes, seconds = divmod(max(0, view.latest_event_us - view.lab.at_us) // SECOND, 60)
     state = current_leader(view)
-    leader = find_running_leader(view) if view.is_own else state and state.node
+    leader = find_running_leader(view) if view.has_user_nodes else state and state.node
     parts = [
         _format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",

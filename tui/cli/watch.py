@@ -13,7 +13,7 @@ from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.state import UiState
 
 if TYPE_CHECKING:
@@ -30,9 +30,9 @@ def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, asc
     from tui.cli.dashboard import require_terminal
 
     require_terminal()
-    pane = 1 + SIDES.index(options.variant)
+    pane = 1 + VARIANTS.index(options.variant)
     ui = UiState(screen="run", pane=pane, ascii=ascii_only, has_lab=False)
-    ui = ui.updated(IncidentState(slug=slug, side=options.variant))
+    ui = ui.with_mode_state(IncidentState(slug=slug, variant=options.variant))
     return asyncio.run(_watch(slug, options, runs_dir, theme, ui))
 
 
@@ -46,13 +46,13 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool, share: Sha
     except RecordsDamaged as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
     require_terminal()
-    ui = UiState(screen="run", ascii=ascii_only, has_lab=False).updated(IncidentState(slug=slug))
+    ui = UiState(screen="run", ascii=ascii_only, has_lab=False).with_mode_state(IncidentState(slug=slug))
     return asyncio.run(
         _run_dashboard(
             ui,
             theme,
             run_dir.parent,
-            lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            lambda app: app.context.controller_for_class(IncidentsMode).show_stored_run(run_dir),
             share,
         )
     )
@@ -78,13 +78,15 @@ async def _watch(slug: str, options: RunOptions, runs_dir: Path, theme: str, ui:
     from tui.modes.incidents.runs import RunDefaults
 
     def begin(app: FaultlineApp) -> None:
-        app.context.controller(IncidentsMode).watch(options.variant, options.settings, without=options.without)
+        app.context.controller_for_class(IncidentsMode).start_initial_run(
+            options.variant, options.settings, without=options.without
+        )
 
     defaults = RunDefaults(options.seed, options.scale, options.backends)
     session = IdleSession()
     app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir, defaults)], begin))
     signalled = await run_app(app, session)
-    lines, code = summarize_session(slug, app.context.controller(IncidentsMode).runs.latest_runs)
+    lines, code = summarize_session(slug, app.context.controller_for_class(IncidentsMode).runs.latest_runs)
     for line in lines:
         print(line)
     return INTERRUPTED if signalled else code

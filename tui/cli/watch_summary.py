@@ -19,14 +19,14 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
 from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.runs import STOPPED_EARLY_REASON
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 
 
 def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
     """Return the summary lines and exit code for an incident. `latest_runs` is keyed by (slug, variant)."""
-    runs = {side: latest_runs[slug, side] for side in SIDES if (slug, side) in latest_runs}
+    runs = {side: latest_runs[slug, side] for side in VARIANTS if (slug, side) in latest_runs}
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
-    if len(outcomes) == len(SIDES):
+    if len(outcomes) == len(VARIANTS):
         return _summarize_pair(slug, outcomes["broken"], outcomes["canonical"])
     lines = []
     codes = [GOOD]
@@ -34,7 +34,7 @@ def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView])
         if run.outcome is not None:
             lines.append(format_run(run.outcome))
             codes.append(
-                comparison_exit_code([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict)
+                comparison_exit_code([run.outcome]) if len(runs) == len(VARIANTS) else exit_code(run.outcome.verdict)
             )
         else:
             stopped_early = run.lost_reason in ("", STOPPED_EARLY_REASON)

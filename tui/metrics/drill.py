@@ -69,7 +69,7 @@ def sample_drill(session: DrillSession, drill_spec: DrillSpec, session_id: Hasha
     batches = observed_batches(session)
     states = Counter(batch.state for batch in batches)
     yield RUNNING.sample(states[BatchState.RUNNING])
-    yield PAUSED.sample(session.is_held)
+    yield PAUSED.sample(session.is_paused)
     for state in (BatchState.CLEAN, BatchState.IMPACTED, BatchState.UNSCORED):
         yield BATCHES.sample(states[state], state.value, epoch=session_id)
     # The customer impact of completed batches is the only metric built from ground truth, and the console shows it too.

@@ -105,7 +105,7 @@ def _sample_built_in_node(view: ClusterView, state: NodeState, run: str) -> Iter
     yield NODE_LEADER.sample(state.role == "leader", name)
     yield NODE_CPU.sample(node.cpu_percent / 100, name)
     yield NODE_FSYNC.sample(state.fsync_us / SECOND, name)
-    yield NODE_SUSPECTED.sample(sum(not belief.alive for belief in state.beliefs), name)
+    yield NODE_SUSPECTED.sample(sum(not belief.alive for belief in state.peer_statuses), name)
     yield RAFT_TERM.sample(state.term, name)
     yield RAFT_LAST.sample(state.last_index, name)
     yield RAFT_COMMIT.sample(state.commit, name)

@@ -24,11 +24,11 @@ def load_modes(*extra: Mode[Any]) -> ModeSet:
     return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
 
 
-def load_own_modes(*extra: Mode[Any]) -> ModeSet:
+def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab whose nodes the user wrote (`faultline own`)."""
-    from tui.modes.own.mode import OwnMode, OwnTimelineMode  # the built-in lab never needs them
+    from tui.modes.own.mode import UserNodeMode, UserNodeTimelineMode  # the built-in lab never needs them
 
-    return ModeSet((OwnMode(), OwnTimelineMode(), *extra))
+    return ModeSet((UserNodeMode(), UserNodeTimelineMode(), *extra))
 
 
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
@@ -38,4 +38,4 @@ def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
 
         # Servers have no message timeline.
         return ModeSet((ServersMode(), *(mode for mode in extra if not isinstance(mode, DebuggerMode))))
-    return load_own_modes(*extra) if view.is_own else load_modes(*extra)
+    return load_user_node_modes(*extra) if view.has_user_nodes else load_modes(*extra)

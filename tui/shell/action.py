@@ -15,7 +15,7 @@ from collections.abc import Container
 
 import msgspec
 
-from cluster.commands import BY_NAME, verb_at
+from cluster.commands import BY_STORED_NAME, find_leading_verb
 from tui.state import UiState
 
 NO_DANGER = "none"
@@ -60,7 +60,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def verb(self) -> str:
         """The internal name of the command, such as "cut" for `partition`, or "" if the action sends no command."""
-        verb = verb_at(self.command)
+        verb = find_leading_verb(self.command)
         return verb.verb if verb is not None else ""
 
     @property
@@ -70,14 +70,14 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def help(self) -> str:
-        return self.description or (BY_NAME[self.verb].help if self.verb in BY_NAME else "")
+        return self.description or (BY_STORED_NAME[self.verb].help if self.verb in BY_STORED_NAME else "")
 
     @property
     def danger(self) -> str:
         """The danger level of the most dangerous command that the action can send."""
         if self.danger_override:
             return self.danger_override
-        return BY_NAME[self.verb].danger if self.verb in BY_NAME else NO_DANGER
+        return BY_STORED_NAME[self.verb].danger if self.verb in BY_STORED_NAME else NO_DANGER
 
     def is_allowed(self, ui: UiState) -> bool:
         """Return whether the user may run the action now, given their role and whether the keyboard is disarmed."""

@@ -28,7 +28,7 @@ class ActionProvider(Provider):
     def _offered_actions(self) -> Iterable[tuple[Action, Callable[[], None]]]:
         app = cast("HasKeyboard", self.app)
         return (
-            (action, partial(app.keyboard.do, action.name))
+            (action, partial(app.keyboard.run_action, action.name))
             for action in app.modes.offered_actions(app.store.ui)
             if action.name != "palette"
         )

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple, TypeVar, cast
 
 from cluster.session.protocol import Session
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.dashboard import Dashboard
@@ -84,18 +84,18 @@ class Controller:
         self._dashboard = context.dashboard
         self.prompts: dict[str, PromptHandler] = {}
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Run one of the mode's own actions. `key` is "" if the action came from a click, the palette or the help."""
         raise NotImplementedError(action.name)
 
     # ---- called while the mode is current ---------------------------------------------------------------------------
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the selection down by `by` rows."""
 
-    def scroll(self, lines: int) -> None:
+    def scroll_up(self, lines: int) -> None:
         """Scroll up by `lines`, for a page key or the mouse wheel."""
-        self.move(-lines)
+        self.move_selection(-lines)
 
     def move_focus(self, by: int) -> None:
         """Move the focus forward by `by` panes."""
@@ -105,7 +105,7 @@ class Controller:
         """Jump to the newest line."""
         self._store.dispatch(r.Scrolled(end=True))
 
-    def back(self) -> bool:
+    def handle_escape(self) -> bool:
         """Handle the escape key, and return whether it was consumed.
 
         If it was not, the shell exits zoom, clears the filter or scrolls to the end.
@@ -122,7 +122,7 @@ class Controller:
     def click(self, click: Click) -> None:
         """Handle a click. The shell has already focused the pane."""
 
-    def step_overlay(self, by: int) -> None:
+    def switch_overlay_item(self, by: int) -> None:
         """Switch the open overlay, such as a node's details, to the next item (`by` is 1) or the previous one (-1)."""
 
     def open_command_line(self, text: str = "") -> None:
@@ -143,7 +143,7 @@ class Controller:
         """Return the terminal title. It should not contain values that change constantly."""
         return APP_NAME
 
-    def position(self) -> Position | None:
+    def position(self) -> PlaybackProgress | None:
         """Return the playback position for the replay bar, or None to show no bar."""
         return None
 
@@ -196,11 +196,11 @@ class Context:
         return self.controller_of(mode)
 
     @property
-    def running(self) -> list[Controller]:
+    def created_controllers(self) -> list[Controller]:
         """The controllers that have been created, in the order of their modes."""
         return [self._controllers[mode.name] for mode in self.modes.modes if mode.name in self._controllers]
 
-    def controller(self, kind: type[Mode[_C]]) -> _C:
+    def controller_for_class(self, kind: type[Mode[_C]]) -> _C:
         """Return the controller of the registered mode of this class, creating it if necessary."""
         registered: Mode[_C] = next(mode for mode in self.modes.modes if mode.name == kind.name)
         return self.controller_of(registered)
@@ -223,11 +223,11 @@ class Context:
     def start(self) -> None:
         """Start the existing controllers, and from now on each new one."""
         self._is_started = True
-        for controller in self.running:
+        for controller in self.created_controllers:
             controller.start()
 
     async def close(self) -> None:
-        for controller in self.running:
+        for controller in self.created_controllers:
             await controller.close()
 
     def terminal_title(self) -> str:
@@ -236,4 +236,7 @@ class Context:
         if ui.presenting or self.modes.current(ui).for_audience:
             return APP_NAME
         current = self.current
-        return next(filter(None, (controller.background_title() for controller in self.running)), "") or current.title()
+        return (
+            next(filter(None, (controller.background_title() for controller in self.created_controllers)), "")
+            or current.title()
+        )

@@ -22,7 +22,7 @@ class Dashboard(Protocol):
     context: Context
 
     def focused_pane(self) -> str: ...
-    def row_panes(self) -> Sequence[RowPane]: ...
+    def visible_panes(self) -> Sequence[RowPane]: ...
     def show_toast(self, text: str, *, bad: bool = False) -> None: ...
 
 
@@ -38,7 +38,7 @@ class CopyHandler:
 
     def copy(self, what: str) -> None:
         """Copy the "screen", the focused "pane" or the selected "row"."""
-        panes = {pane.pane: pane for pane in self._dashboard.row_panes()}
+        panes = {pane.pane: pane for pane in self._dashboard.visible_panes()}
         chosen = panes.get(self._dashboard.focused_pane())
         controller = self._dashboard.context.current
         match what:
@@ -63,7 +63,7 @@ class CopyHandler:
         """Clear the mouse selection, for example because another key was pressed."""
         if self._selected:
             self._selected = ""
-            for pane in self._dashboard.row_panes():
+            for pane in self._dashboard.visible_panes():
                 pane.deselect()
 
     def copy_selection(self) -> bool:

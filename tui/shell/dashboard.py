@@ -56,5 +56,5 @@ class Dashboard(Protocol):
     def focused_pane(self) -> str:
         """Return the name of the focused pane."""
 
-    def row_panes(self, name: str) -> Sequence[PaneSize]:
+    def visible_panes(self, name: str) -> Sequence[PaneSize]:
         """Return the sizes of the visible panes with this name."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import BY_NAME
+from cluster.commands.verbs import BY_STORED_NAME
 from tui.shell.action import NO_DANGER, Action
 from tui.shell.mode_set import ModeSet
 from tui.state import UiState
@@ -59,7 +59,7 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
 
 def _entry_for_action(action: Action, topic: str, ui: UiState) -> HelpEntry:
     text = action.help + _WARNING_BY_DANGER.get(action.danger, "")
-    keywords = " ".join((action.keywords, action.name, *(BY_NAME[action.verb].spellings if action.verb else ())))
+    keywords = " ".join((action.keywords, action.name, *(BY_STORED_NAME[action.verb].spellings if action.verb else ())))
     return HelpEntry(action.name, topic, action.key_label, action.label, text, action.is_allowed(ui), keywords)
 
 

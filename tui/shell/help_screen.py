@@ -41,14 +41,14 @@ class HelpScreen(Overlay):
     def _entries(self) -> list[HelpEntry]:
         return help_entries(self._mode_set, self._get_ui(), self._query)
 
-    def head(self, ui: UiState) -> Row:
+    def render_header(self, ui: UiState) -> Row:
         """Return the title and the search query."""
         title = ("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
         if self._query:
             return (title, ("search ", "dim"), (self._query, "accent"), (" ", "caret"))
         return (title, ("type to search" if self._is_searching else "/ to search", "dim"))
 
-    def foot(self, rows_below: int) -> Row:
+    def render_footer(self, rows_below: int) -> Row:
         more: Row = (("↑↓ ", "key"), (f"{rows_below} more  ", "dim")) if rows_below > 0 else ()
         run: Row = (("enter ", "key"), ("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
         return (
@@ -60,7 +60,7 @@ class HelpScreen(Overlay):
             ("close", "dim"),
         )
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Return the legend, or the matching keys. Scroll so that the selected key is visible."""
         legend = self._mode_set.current(ui).help(ui).legend
         if self._shows_legend:
@@ -98,7 +98,7 @@ class HelpScreen(Overlay):
                 self._set_query(self._query[:-1])
             case _ if event.is_printable and event.character and "+" not in event.key:  # alt+q is not a letter
                 self._set_query(self._query + event.character)
-        self.post_message(self.Turned())
+        self.post_message(self.RepaintRequested())
 
     def _set_query(self, query: str) -> None:
         """Set the search query.

@@ -31,7 +31,7 @@ class Keyboard:
 
     def press(self, key: str, character: str = "") -> bool:
         """Handle a key, and return whether it was consumed."""
-        for controller in self._context.running:
+        for controller in self._context.created_controllers:
             controller.before_key()
         if (prompt := self._store.ui.prompt) is not None:
             if key == "enter" or not prompt.is_line:  # an audience can read typed text in the prompt itself
@@ -42,12 +42,12 @@ class Keyboard:
         if action is None and self._context.current.dismiss_dialog():
             action = self._modes.for_key(key, self._store.ui)
         if action is not None:
-            self.do(action.name, key)
+            self.run_action(action.name, key)
             if action.name != "present":
                 self._store.dispatch(r.KeyPressed(action.key_with_label))
         return action is not None
 
-    def do(self, name: str, key: str = "") -> None:
+    def run_action(self, name: str, key: str = "") -> None:
         """Run the action called `name`. If the user is not allowed to run it, show the reason instead."""
         action = self._modes.by_name[name]
         owner = self._modes.action_owner(action)
@@ -56,18 +56,18 @@ class Keyboard:
         elif owner is None:
             self._shell_actions[name]()
         else:
-            self._context.controller_of(owner).do(action, key)
+            self._context.controller_of(owner).run_action(action, key)
 
-    def scroll(self, lines: int) -> None:
+    def scroll_up(self, lines: int) -> None:
         """Scroll up by `lines`, or down if it is negative."""
-        self._context.current.scroll(lines)
+        self._context.current.scroll_up(lines)
 
     def run_help_entry(self, action: str | None) -> None:
         """Run the action selected in the help. If the entry is a typed command, open the command line with it."""
         if action and action.startswith(":"):
             self._context.current.open_command_line(f"{action[1:]} ")
         elif action:
-            self.do(action)
+            self.run_action(action)
 
     def _handle_prompt_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "escape":
@@ -77,23 +77,25 @@ class Keyboard:
         elif prompt.kind == "/":
             self._filter.handle_key(prompt, key, character)
         else:
-            owner = next(controller for controller in self._context.running if prompt.kind in controller.prompts)
+            owner = next(
+                controller for controller in self._context.created_controllers if prompt.kind in controller.prompts
+            )
             owner.prompts[prompt.kind](prompt, key, character)
 
     def _handle_escape(self) -> None:
-        if self._store.ui.prompt is not None or not self._context.current.back():
+        if self._store.ui.prompt is not None or not self._context.current.handle_escape():
             self._store.dispatch(r.EscapePressed())
 
     def _build_shell_actions(self) -> dict[str, Callable[[], None]]:
         context = self._context
         dashboard = context.dashboard
         return {
-            "up": lambda: context.current.move(-1),
-            "down": lambda: context.current.move(1),
+            "up": lambda: context.current.move_selection(-1),
+            "down": lambda: context.current.move_selection(1),
             "next-pane": lambda: context.current.move_focus(1),
             "last-pane": lambda: context.current.move_focus(-1),
-            "scroll-up": lambda: self.scroll(PAGE_LINES),
-            "scroll-down": lambda: self.scroll(-PAGE_LINES),
+            "scroll-up": lambda: self.scroll_up(PAGE_LINES),
+            "scroll-down": lambda: self.scroll_up(-PAGE_LINES),
             "newest": lambda: context.current.jump_to_newest(),
             "back": self._handle_escape,
             "zoom": lambda: self._store.dispatch(r.FlagToggled("zoom")),

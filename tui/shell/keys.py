@@ -19,14 +19,14 @@ from __future__ import annotations
 from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 
-SHELL_SCOPES = frozenset({"global", "general", "rows", "panes", "present", "tabs"})
+SHELL_SCOPES = frozenset({"global", "tools", "rows", "panes", "present", "tabs"})
 # The help heading for each value of `Action.group`.
 TOPICS = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
 # Footer priorities start at 0, the highest, and a narrow footer drops the lowest first. A key with the lowest priority
 # is shown only if all other keys and the separators fit.
 LOWEST_PRIORITY = 10
 # The keys at the right end of a typical footer, as action name -> priority.
-GENERAL_KEYS = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}
+FOOTER_TAIL_PRIORITIES = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}
 
 ACTIONS = (
     Action(
@@ -107,7 +107,7 @@ ACTIONS = (
     ),
     Action(
         name="copy-row",
-        scope="general",
+        scope="tools",
         keys=("y",),
         key_label="y",
         group="tool",
@@ -117,7 +117,7 @@ ACTIONS = (
     ),
     Action(
         name="copy-pane",
-        scope="general",
+        scope="tools",
         keys=("Y", "shift+y"),
         key_label="Y",
         group="tool",
@@ -157,7 +157,7 @@ ACTIONS = (
     ),
     Action(
         name="palette",
-        scope="general",
+        scope="tools",
         keys=("ctrl+p",),
         key_label="ctrl+p",
         group="tool",
@@ -184,7 +184,7 @@ ACTIONS = (
     ),
     Action(
         name="quit",
-        scope="general",
+        scope="tools",
         keys=("q",),
         key_label="q",
         group="tool",

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, TypeVar
 from cluster.commands import VERBS, Verb
 from cluster.telemetry.view import ClusterView
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
 from tui.state import ModeView, UiState
 from tui.widgets.legend import Legend
 
@@ -117,7 +117,7 @@ class Mode(Generic[ControllerT_co]):
 
     def footer(self, ui: UiState) -> Footer:
         """Return the mode's footer. If the mode has no screens, its keys are appended to every other mode's footer."""
-        return Footer((GENERAL_KEYS,))
+        return Footer((FOOTER_TAIL_PRIORITIES,))
 
     def help(self, ui: UiState) -> ModeHelp:
         """Return the legend and the other additions to the help screen."""

@@ -18,7 +18,7 @@ from tui.shell.mode import Mode
 from tui.state import Row, Tab, UiState
 
 # A pane's `rows(view, ui, width, height)` function.
-Selector = Callable[[Any, UiState, int, int], list[Row]]
+PaneRenderer = Callable[[Any, UiState, int, int], list[Row]]
 _T = TypeVar("_T")
 
 
@@ -102,9 +102,9 @@ class ModeSet:
         """Import and return the class of an overlay."""
         return resolve_name(self._overlays[name])
 
-    def load_selector(self, pane: str) -> Selector:
+    def load_renderer(self, pane: str) -> PaneRenderer:
         """Import and return the `rows` function of a pane."""
-        return cast("Selector", import_module(self._panes[pane]).rows)
+        return cast("PaneRenderer", import_module(self._panes[pane]).rows)
 
 
 def _index_by_unique_name(kind: str, items: Iterable[tuple[str, _T]]) -> dict[str, _T]:

@@ -16,7 +16,7 @@ def handle_click(message: RowPane.Clicked, screen: ModeScreen, context: Context,
     if message.pane == "keys":
         name = action_at(context.modes, store.ui, screen.size.width, message.column)
         if name and store.ui.prompt is None:
-            keyboard.do(name)
+            keyboard.run_action(name)
         return
     places = {pane.name: place for place, pane in enumerate(screen.shown_panes(), 1)}
     if message.pane in places:

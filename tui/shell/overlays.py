@@ -46,7 +46,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     TITLE_TEXT = ""
     LETS_KEYS_THROUGH = False
 
-    class Turned(Message):
+    class RepaintRequested(Message):
         """The overlay's content or scroll position has changed."""
 
     class ItemSwitched(Message):
@@ -79,15 +79,15 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._theme_styles = theme_styles
         self.query_one(RowPane).restyle(theme_styles)
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Return all rows, including those that are scrolled out of view."""
         raise NotImplementedError
 
-    def head(self, ui: UiState) -> Row:
+    def render_header(self, ui: UiState) -> Row:
         """Return the heading for the top border."""
         return ((self.TITLE_TEXT, "title"),)
 
-    def foot(self, rows_below: int) -> Row:
+    def render_footer(self, rows_below: int) -> Row:
         """Return the key hints for the bottom border."""
         back: Row = (("esc ", "key"), ("back", "dim"))
         if not self._top and rows_below <= 0:
@@ -100,16 +100,16 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             return 0
         pane = self.query_one(RowPane)
         pane.ascii_only = ui.ascii
-        rows = self.text(view, replace(ui, scroll=0) if ui.scroll else ui, pane.content_width - 2)
+        rows = self.render_rows(view, replace(ui, scroll=0) if ui.scroll else ui, pane.content_width - 2)
         while rows and not "".join(text for text, _ in rows[-1]).strip():
             rows.pop()
         self._full_text = text_of(rows)
         if self._is_copy_pending:
             self._copy()
         self._top = min(self._top, max(0, len(rows) - pane.content_height))
-        foot = self.foot(len(rows) - self._top - pane.content_height)
+        foot = self.render_footer(len(rows) - self._top - pane.content_height)
         shown = rows[self._top : self._top + pane.content_height]
-        return pane.show([((" ", ""), *row) for row in shown], self.head(ui), foot, is_focused=True)
+        return pane.show([((" ", ""), *row) for row in shown], self.render_header(ui), foot, is_focused=True)
 
     def _copy(self) -> None:
         self._is_copy_pending = self._full_text is None
@@ -143,7 +143,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
                 "end": ROWS_MAX,
             }[event.key]
             self._top = max(0, self._top + by)
-            self.post_message(self.Turned())
+            self.post_message(self.RepaintRequested())
         elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in FORWARDED_CONTROL_KEYS):
             event.stop()
             self.dismiss()  # the key may open a prompt on the screen below
@@ -160,7 +160,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
         message.stop()
         self._top = max(0, self._top - message.lines)
-        self.post_message(self.Turned())
+        self.post_message(self.RepaintRequested())
 
 
 def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.KeyPressed) -> bool:

@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.telemetry.view import ClusterView
 from tui.shell.mode import View
-from tui.shell.mode_set import ModeSet, Selector
+from tui.shell.mode_set import ModeSet, PaneRenderer
 from tui.shell.motion import PaneThrottle
 from tui.shell.privacy import redact_view
 from tui.state import Row, UiState
@@ -35,10 +35,10 @@ class Painter:
     """Calls and memoizes renderers, and collects the tracebacks of failed ones in `tracebacks`."""
 
     def __init__(
-        self, modes: ModeSet, selectors: dict[str, Selector] | None = None, throttle: PaneThrottle | None = None
+        self, modes: ModeSet, renderers: dict[str, PaneRenderer] | None = None, throttle: PaneThrottle | None = None
     ) -> None:
         self.modes = modes
-        self._renderers = dict(selectors or {})
+        self._renderers = dict(renderers or {})
         self._throttle = throttle
         self._last: dict[str, tuple[tuple[Any, ...], list[Row]]] = {}
         self.tracebacks: dict[str, str] = {}
@@ -61,7 +61,7 @@ class Painter:
     def _call_renderer(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         try:
             if name not in self._renderers:
-                self._renderers[name] = self.modes.load_selector(name)
+                self._renderers[name] = self.modes.load_renderer(name)
             if ui.presenting and isinstance(view, ClusterView):
                 view = redact_view(view)
             return list(self._renderers[name](view, ui, width, height))

@@ -42,7 +42,9 @@ class QuitHandler:
         """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation."""
         self._may_exit = None
         at_once = self._at_once or self._is_dialog_open or self._dashboard.lost
-        notices = [] if at_once else [controller.quit_notice() for controller in self._dashboard.context.running]
+        notices = (
+            [] if at_once else [controller.quit_notice() for controller in self._dashboard.context.created_controllers]
+        )
         if sentences := [notice.warning for notice in notices if notice.warning]:
             self._options = [notice.option for notice in notices if notice.option is not None]
             dialog = QuitScreen(sentences, self._options)

@@ -111,7 +111,7 @@ class StateChanged(ModeChange, frozen=True):
     record: ModeState
 
     def apply(self, ui: UiState) -> UiState:
-        return ui.updated(self.record)
+        return ui.with_mode_state(self.record)
 
 
 class EscapePressed(msgspec.Struct, frozen=True):

@@ -20,7 +20,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.message import Message
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View
@@ -49,9 +49,9 @@ class ModeScreen(CompleteFrames):
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
     # The IDs (keys of `Mode.panes`) of the modules that draw the title bar, the summary bar and the narration.
-    TITLE = ""
-    SUMMARY = ""
-    NARRATOR = ""
+    TITLE_BAR_ID = ""
+    SUMMARY_BAR_ID = ""
+    NARRATION_BAR_ID = ""
     # The type of the data that the panes receive, or None for `ClusterView`.
     VIEW: ClassVar[type[ModeView] | None] = None
     # The names of the panes that are shown only in a terminal of at least `WIDE_SIZE`.
@@ -151,7 +151,7 @@ class ModeScreen(CompleteFrames):
 
     # ---- painting ---------------------------------------------------------------------------------------------------
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Update every visible pane, and return the number of changed lines. `position` is the replay position."""
         if not self.is_mounted or not self.size.width:
             return 0
@@ -206,10 +206,10 @@ class ModeScreen(CompleteFrames):
             return (("z ", "key"), ("all panes", "dim"))
         return (("tab ", "key"), ("next pane", "dim")) if pane_count > 1 else ()
 
-    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
+    def _paint_bars(self, view: View, ui: UiState, position: PlaybackProgress | None) -> int:
         """Paint the bars around the panes, and return the number of changed lines."""
         changed = 0
-        for name, selector in (("title", self.TITLE), ("pulse", self.SUMMARY)):
+        for name, selector in (("title", self.TITLE_BAR_ID), ("pulse", self.SUMMARY_BAR_ID)):
             bar = self._find_widget(name)
             changed += bar.show(self._painter.rows(selector, view, ui, bar.content_width, bar.content_height))
         narrator = self._find_widget("narrator")
@@ -220,7 +220,7 @@ class ModeScreen(CompleteFrames):
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:])
         else:
             changed += narrator.show(
-                self._painter.rows(self.NARRATOR, view, ui, narrator.content_width, narrator.content_height)
+                self._painter.rows(self.NARRATION_BAR_ID, view, ui, narrator.content_width, narrator.content_height)
             )
             changed += status.show(self._status_bar_rows(view, ui, position, status.content_width))
         keys = self._find_widget("keys")
@@ -230,7 +230,7 @@ class ModeScreen(CompleteFrames):
             changed += timeline.show(render_timeline(position, ui, timeline.content_width))
         return changed
 
-    def _status_bar_rows(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
+    def _status_bar_rows(self, view: View, ui: UiState, position: PlaybackProgress | None, width: int) -> list[Row]:
         """Return the status row. It shows the result of `status`, except in a replay or a presentation."""
         if position is not None:
             return render_chapter_summary(position, ui, width)

@@ -80,7 +80,7 @@ class Store:
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
 
-    def get(self, view_type: type[_V]) -> _V:
+    def mode_view(self, view_type: type[_V]) -> _V:
         """Return a mode's view, which is empty until the mode publishes one."""
         if view_type not in self._mode_views:
             self._mode_views[view_type] = view_type()
@@ -106,7 +106,7 @@ class Store:
             self.ui = ui
             self._notify_listeners()
 
-    def feed(self, batch: tuple[Event, ...]) -> list[CommandResponse]:
+    def apply_events(self, batch: tuple[Event, ...]) -> list[CommandResponse]:
         """Apply a batch of events to the cluster view. Return the batch's responses to this client's commands."""
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
@@ -122,14 +122,14 @@ class Store:
         self._notify_listeners(only_counters_changed=all(isinstance(event, COUNTER_EVENTS) for event in batch))
         return responses
 
-    def jump(self, view: ClusterView) -> None:
+    def replace_cluster_view(self, view: ClusterView) -> None:
         """Replace the cluster view after a seek or a gap in the events, and scroll the event log to its newest line."""
         self.view = view
         self.ui = replace(self.ui, follow=True)
         self.ui = self._reconcile(self.ui)
         self._notify_listeners()
 
-    def publish(self, view: ModeView, ui: UiState | None = None) -> None:
+    def set_mode_view(self, view: ModeView, ui: UiState | None = None) -> None:
         """Replace a mode's view and, optionally, the UI state in the same change."""
         self._mode_views[type(view)] = view
         self.ui = self._reconcile(ui or self.ui)

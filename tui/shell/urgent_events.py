@@ -7,28 +7,28 @@ from __future__ import annotations
 
 from cluster.core.types import Role
 from cluster.telemetry.events import (
-    AckedCounted,
+    AckedWritesVerified,
     CommandDone,
     DigestReported,
     Event,
     FaultBegan,
     FaultEnded,
+    FaultPlanChanged,
     FreezeChanged,
-    Heartbeat,
     LeaderCommit,
     NodeState,
     OpsCounted,
-    PlanChanged,
     ProcessChanged,
     RoleReported,
     RumourLearned,
+    SupervisorTick,
 )
 
 # The events that a lab emits as the direct result of a key press.
-KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
+KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, FaultPlanChanged, ProcessChanged)
 # The routine counter updates, which a healthy cluster emits constantly. Delaying them does not delay role changes,
 # suspicions or violations, because other event types report those.
-COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
+COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedWritesVerified, SupervisorTick)
 
 
 def is_key_result(event: Event) -> bool:

@@ -5,7 +5,7 @@ A *dialect* defines the commands that one kind of lab accepts: the built-in lab,
 
 from __future__ import annotations
 
-from cluster.commands import Verb, parse, verb_at
+from cluster.commands import Verb, find_leading_verb, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
 
@@ -16,16 +16,16 @@ def find_verb(text: str, dialect: Dialect) -> Verb | None:
     The first word usually determines the result. In a lab of user-supplied nodes, `delay` and `dup` each have two
     definitions, one for a network link and one for a single message, and the arguments determine which applies.
     """
-    if not dialect.is_own:
-        return verb_at(text)
-    from cluster.commands.verbs import own, user_nodes
+    if not dialect.has_user_nodes:
+        return find_leading_verb(text)
+    from cluster.commands.verbs import user_node_tables, user_nodes
 
     try:
         command: object = parse(text, dialect)
     except UsageError:
-        return own.BY_SPELLING.get(next(iter(text.lower().split()), ""))
+        return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING.get(next(iter(text.lower().split()), ""))
     if isinstance(command, user_nodes.Duplicate):
-        return user_nodes.DUPLICATE
+        return user_nodes.DUPLICATE_MESSAGE_VERB
     if isinstance(command, user_nodes.Interception | user_nodes.Step | user_nodes.Finish):
-        return own.BY_SPELLING[command.verb]
-    return verb_at(text)
+        return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING[command.verb]
+    return find_leading_verb(text)

@@ -14,7 +14,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from cluster.core.types import Micros
-from cluster.telemetry.outline import Outline, Position, SearchMatches
+from cluster.telemetry.outline import Outline, PlaybackProgress, SearchMatches
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
@@ -24,7 +24,7 @@ _MARK_SHIFT_MAX = 2
 _NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
 
 
-def render_timeline(position: Position, ui: UiState, width: int) -> list[Row]:
+def render_timeline(position: PlaybackProgress, ui: UiState, width: int) -> list[Row]:
     """Return the timeline, such as ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
     `●` is the current position, a digit is a new leader's Raft term, and `▒` is a period without a leader. `┼` is a
@@ -37,10 +37,10 @@ def render_timeline(position: Position, ui: UiState, width: int) -> list[Row]:
     return [((prefix, "key"), *_timeline_spans(position, bar_width, ascii=ui.ascii), (times, "text"))]
 
 
-def _timeline_spans(position: Position, width: int, *, ascii: bool) -> list[Span]:
+def _timeline_spans(position: PlaybackProgress, width: int, *, ascii: bool) -> list[Span]:
     knob, full, rest = "O=-" if ascii else "●━╌"
     knob_column = _column_at(position.at_us, position.length_us, width)
-    marks = _marks_by_column(position.outline, position.hits, position.length_us, width, ascii=ascii)
+    marks = _marks_by_column(position.outline, position.matches, position.length_us, width, ascii=ascii)
     cell_spans = [
         marks.get(cell) or ((full, "accent") if cell < knob_column else (rest, "frame")) for cell in range(width)
     ]
@@ -98,7 +98,7 @@ def _marks_by_column(
     return marked
 
 
-def render_chapter_summary(position: Position, ui: UiState, width: int) -> list[Row]:
+def render_chapter_summary(position: PlaybackProgress, ui: UiState, width: int) -> list[Row]:
     """Return the row that describes the current and the next chapter.
 
     If the user has stepped to a single event, describe that event instead.
@@ -106,7 +106,12 @@ def render_chapter_summary(position: Position, ui: UiState, width: int) -> list[
     chapters = position.outline.chapters
     spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
-        spans += [("filter ", "dim"), (ui.filter, "accent"), (_describe_match_count(position.hits), "dim"), ("  ", "")]
+        spans += [
+            ("filter ", "dim"),
+            (ui.filter, "accent"),
+            (_describe_match_count(position.matches), "dim"),
+            ("  ", ""),
+        ]
     if ui.status:
         return [clip((*spans, (ui.status.text, "text")), width)]
     current_statements = chapters[position.chapter - 1].descriptions if position.chapter else ()

@@ -41,13 +41,13 @@ from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.opened_event import build_lab_opened
+from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry.control import Hello
 from cluster.telemetry.events import (
     Event,
     FaultPlanApplied,
+    FaultPlanChanged,
     NodeState,
-    PlanChanged,
     RoleReported,
 )
 from cluster.telemetry.roster import build_roster
@@ -101,7 +101,7 @@ class RaftGroup(Group):
         nodes = self._processes.nodes
         self._event_hub.listen(self._on_event)
         self._event_hub.emit(
-            build_lab_opened(run="kv", seed=self._spec.seed, nodes=nodes, voters=nodes, policy=self._policy)
+            build_opened_event(run="kv", seed=self._spec.seed, nodes=nodes, voters=nodes, policy=self._policy)
         )
         await self._collector.open(str(self._spec.folder / "control.sock"))
 
@@ -117,7 +117,7 @@ class RaftGroup(Group):
         spec = NodeSpec(
             node=node,
             epoch=epoch,
-            members=self._members,
+            ports=self._members,
             voters=tuple(self._members),
             policy=self._policy,
             secret=self._secret,
@@ -127,7 +127,7 @@ class RaftGroup(Group):
             state_interval_us=_STATE_REPORT_INTERVAL_US,
             plan=self._plan,
             niceness=0,
-            clock_path=self._spec.clock,
+            clock_path=self._spec.clock_path,
         )
         return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
@@ -145,7 +145,7 @@ class RaftGroup(Group):
 
     def update_options(self, options: Mapping[str, Any]) -> None:
         self._policy = build_policy(options, self._spec.scale)
-        self._connected.set_policy(self._policy.raft)
+        self._connected.set_raft_policy(self._policy.raft)
 
     # ---- process states and roles -------------------------------------------------------------------------------
 
@@ -159,7 +159,7 @@ class RaftGroup(Group):
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    async def apply(self, links: tuple[LinkFault, ...]) -> None:
+    async def apply_link_faults(self, links: tuple[LinkFault, ...]) -> None:
         """Make `links` the new fault plan, and wait until every running node has confirmed it."""
         node_faults = tuple(
             msgspec.structs.replace(
@@ -173,7 +173,7 @@ class RaftGroup(Group):
         if plan.links == self._plan.links:
             return
         self._plan = plan
-        self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members)))
+        self._event_hub.emit(FaultPlanChanged(now_us(), plan, partition_sides(plan, self._members)))
         self._connected.set_plan(plan)
         try:
             async with asyncio.timeout(_FAULT_CONFIRM_TIMEOUT_S):

@@ -31,7 +31,7 @@ class NodeProcesses:
         self._epochs[node] += 1
         return self._epochs[node]
 
-    def ready(self, event: NodeReady) -> None:
+    def mark_ready(self, event: NodeReady) -> None:
         """Record that a node has started to serve requests."""
         self._serving.add(event.node)
         self._emit_state(event.node, event.at_us, "up", "serves")

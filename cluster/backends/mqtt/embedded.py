@@ -35,7 +35,7 @@ class Server(msgspec.Struct, frozen=True):
 
     port: int
     password: str
-    clock: str = ""  # see `GroupSpec.clock`
+    clock: str = ""  # see `GroupSpec.clock_path`
 
     @property
     def url(self) -> str:
@@ -60,7 +60,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
     """Create the group, with a new password for each broker."""
     return AmqttGroup(
         {
-            name: Server(port, secrets.token_hex(16), spec.clock)
+            name: Server(port, secrets.token_hex(16), spec.clock_path)
             for name, port in zip(spec.names, spec.ports, strict=True)
         }
     )

@@ -128,7 +128,7 @@ class StoreGroup(Group):
             seed_nodes=layout.seeds or (),
             registry=self._registry,
             start_delay_us=round(SECOND * self._spec.scale) if is_delayed else 0,
-            clock_path=self._spec.clock,
+            clock_path=self._spec.clock_path,
         )
         return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
@@ -168,7 +168,7 @@ class StoreGroup(Group):
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    async def apply(self, links: tuple[LinkFault, ...]) -> None:
+    async def apply_link_faults(self, links: tuple[LinkFault, ...]) -> None:
         own = [link for link in links if link.source in self._ports and link.target in self._ports]
         plan = compose([FaultPlan(0, (link,)) for link in own], self._plan.version + 1)
         if plan.links == self._plan.links:

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from cluster.core.types import NodeId
 
 # Values of the spec's `policy.seeds`: no seed is needed, or the seed is looked up in a key-value store.
@@ -27,7 +27,7 @@ class Layout(msgspec.Struct, frozen=True):
         delayed_nodes: The nodes that restart after the others, according to the spec's `policy.order`.
     """
 
-    ring: dict[NodeId, Member]
+    ring: dict[NodeId, RingEntry]
     seeds: tuple[NodeId, ...] | None
     delayed_nodes: frozenset[NodeId]
 
@@ -43,13 +43,13 @@ def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields:
     for i, node in enumerate(nodes):
         dc, position = divmod(i, per_dc)
         rack = dc * racks + position // per_rack + 1
-        ring[node] = Member(1, MemberStatus.NORMAL, dcs[dc], f"r{rack}", tokens[node])
+        ring[node] = RingEntry(1, MemberStatus.NORMAL, dcs[dc], f"r{rack}", tokens[node])
     seeds = _select_seeds(ring, policy_fields.get("seeds", "none"))
     delayed = _delayed_nodes(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()
     return Layout(ring, seeds, frozenset(delayed))
 
 
-def nodes_in_rack(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
+def nodes_in_rack(ring: Mapping[NodeId, RingEntry], rack: str) -> tuple[NodeId, ...]:
     return tuple(node for node, member in ring.items() if member.rack == rack)
 
 
@@ -58,7 +58,7 @@ def _delayed_nodes(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], restart
     return {"together": (), "seeds_last": seeds, "seeds_first": others}[restart_order]
 
 
-def _select_seeds(ring: Mapping[NodeId, Member], seeds_policy: str) -> tuple[NodeId, ...] | None:
+def _select_seeds(ring: Mapping[NodeId, RingEntry], seeds_policy: str) -> tuple[NodeId, ...] | None:
     """Select the seeds for the policy field `seeds`. See `Layout.seeds` for the meaning of None and ()."""
     if seeds_policy in (SEEDS_NONE, SEEDS_FROM_REGISTRY):
         return None if seeds_policy == SEEDS_NONE else ()

@@ -21,9 +21,8 @@ from cluster.core.clock import PauseDetector
 from cluster.core.effects import FromGossip, SendGossip
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.policy import RingstorePolicy
-from cluster.core.raft.ready import Froze
-from cluster.core.ringstore.messages import Message
-from cluster.core.ringstore.ready import (
+from cluster.core.raft.ready import ProcessResumed
+from cluster.core.ringstore.effects import (
     MessageReceived,
     Persist,
     Persisted,
@@ -35,6 +34,7 @@ from cluster.core.ringstore.ready import (
     Tick,
     Trace,
 )
+from cluster.core.ringstore.messages import Message
 from cluster.core.ringstore_node import RingStoreNode, RingStoreNodeEffect, RingStoreNodeInput
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan
@@ -165,7 +165,7 @@ class LiveNode:
         now = now_us()
         if gap := self._pause_detector.tick(now):
             self._trace("froze", ms=gap // 1_000)
-            self._feed_state_machine(Froze(gap), now)
+            self._feed_state_machine(ProcessResumed(gap), now)
         inputs = self._waiting_inputs
         self._waiting_inputs = deque()
         datagrams = self._datagrams
@@ -188,7 +188,7 @@ class LiveNode:
             self._file.write(batch)
             now = now_us()
             for persist in batch:
-                self._feed_state_machine(Persisted(persist.token), now)
+                self._feed_state_machine(Persisted(persist.write_id), now)
             self._transport.flush()
         self._schedule_next_step()
 
@@ -204,7 +204,7 @@ class LiveNode:
                 self._transport.send_gossip(to, gossip, now)
             case Persist():
                 self._persists.append(effect)
-            case SendReply(token=token, reply=reply):
+            case SendReply(client_request_id=token, reply=reply):
                 session, id = self._clients.pop(token, (None, 0))
                 if session is not None:
                     session.send_reply(ClientReply(id, reply))

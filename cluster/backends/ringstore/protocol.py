@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.core.policy import Policy, RingstorePolicy
 from cluster.core.ringstore.messages import Message, Reply, Request
-from cluster.core.ringstore.ring import Member
+from cluster.core.ringstore.ring import RingEntry
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.net.framing import Codec
@@ -44,7 +44,7 @@ class StoreSpec(msgspec.Struct, frozen=True):
     node: NodeId
     incarnation: int
     ports: dict[NodeId, int]
-    ring: dict[NodeId, Member]
+    ring: dict[NodeId, RingEntry]
     policy: Policy
     secret: bytes
     db_path: str  # the path of its SQLite database

@@ -15,8 +15,8 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.ringstore.cells import Cell, Row
-from cluster.core.ringstore.ready import Hint, Persist
-from cluster.core.ringstore.ring import Member
+from cluster.core.ringstore.effects import Hint, Persist
+from cluster.core.ringstore.ring import RingEntry
 from cluster.workload.run_clock import now_us
 
 # The table `rows` has one record per `Cell`: `name` is the cell's column name and `stamp` its timestamp. `over` is the
@@ -55,10 +55,10 @@ class RowFile:
         stored = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
         return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in stored}
 
-    def ring(self) -> dict[str, Member]:
+    def ring(self) -> dict[str, RingEntry]:
         """Return the ring entries that have changed since bootstrap, including this node's own."""
         found = self._connection.execute("SELECT node, member FROM ring")
-        return {node: msgspec.msgpack.decode(member, type=Member) for node, member in found}
+        return {node: msgspec.msgpack.decode(member, type=RingEntry) for node, member in found}
 
     def write(self, effects: Iterable[Persist]) -> None:
         """Commit a batch of `Persist` effects in one durable transaction."""

@@ -31,7 +31,7 @@ from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQ
 from cluster.causes.gossip.updates import build_no_state_listing, check_gossip_is_traced
 from cluster.causes.pattern_events import EventType
 from cluster.causes.pattern_parser import WordReader, read_targets
-from cluster.causes.patterns import Pattern, find_hits, find_matching_turn, resolve_targets
+from cluster.causes.patterns import Pattern, find_matches, find_matching_turn, resolve_targets
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.commands.words import invalid_word
@@ -162,7 +162,7 @@ class DetectorExplainer(Explainer):
 
 def _explain_last_cleared(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     """Explain the last `cleared` event that matches `pattern`, at or before `step`."""
-    hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
+    hits = [hit for hit in find_matches(trace, pattern, 0) if hit.step <= step]
     turn = find_matching_turn(trace, pattern, hits[-1]) if hits else None
     if turn is None:
         return []

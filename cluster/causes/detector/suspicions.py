@@ -32,10 +32,10 @@ from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of
 from cluster.core.detect.events import VerdictChanged
-from cluster.core.raft.ready import Froze
+from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 
 
@@ -225,12 +225,12 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
     observer = turn.node
     pauses: list[Claim] = []
     for arrival in iter_process_history(trace, turn):
-        if isinstance(arrival.input, Froze):
+        if isinstance(arrival.input, ProcessResumed):
             pauses.append(build_turn_or_gap_claim(trace, arrival))
         if _registers_heartbeat(arrival, subject):
             break
     origin = _trace_heartbeat(trace, arrival, subject) if _registers_heartbeat(arrival, subject) else []
-    hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == RECORD), until_step)
+    hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == TRACE_STARTED), until_step)
     since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
     return [
         *settings_change_claims(iter_process_history(trace, turn)),

@@ -56,7 +56,7 @@ class _Rumour:
 
 
 def _infects(turn: Turn, rumour: RumourReceived) -> bool:
-    return any(replace(report, teller=rumour.teller) == rumour for report in reports_of(turn, RumourReceived))
+    return any(replace(report, sender=rumour.sender) == rumour for report in reports_of(turn, RumourReceived))
 
 
 def matching_rumours(turn: Turn, text: str) -> list[RumourReceived]:
@@ -68,7 +68,7 @@ def matching_rumours(turn: Turn, text: str) -> list[RumourReceived]:
 def rumour_claims(turn: Turn) -> list[Claim]:
     """List the rumors that a turn started or learned."""
     return [
-        RumourLearned(turn.step, turn.node, report.teller, report.text)
+        RumourLearned(turn.step, turn.node, report.sender, report.text)
         if turn.sender
         else RumourStarted(turn.step, turn.node, report.text)
         for report in reports_of(turn, RumourReceived)

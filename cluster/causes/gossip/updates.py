@@ -20,7 +20,7 @@ from cluster.causes.turn_queries import reports_of, take_until_process_start
 from cluster.core.effects import Retune
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 
 UpdateT = TypeVar("UpdateT", GossipUpdate, DetectorUpdate)
@@ -29,7 +29,7 @@ UpdateT = TypeVar("UpdateT", GossipUpdate, DetectorUpdate)
 def check_gossip_is_traced(trace: RunTrace) -> None:
     """Raise `NotReached` for a trace from a release that did not record gossip and failure detector state."""
     # A node's first turn reports this state. A client that subscribes later has none until the next snapshot.
-    has_first_turn = bool(trace.turns) and trace.turns[0].input_kind in (START, RECORD)
+    has_first_turn = bool(trace.turns) and trace.turns[0].input_kind in (START, TRACE_STARTED)
     if has_first_turn and not any(reports_of(turn, DetectorUpdate) for turn in trace.turns):
         raise NotReached(
             "this recording is from an older release and has no gossip or failure detector state; "

@@ -35,16 +35,16 @@ from cluster.telemetry.events import (
     TelemetryLost,
 )
 from cluster.telemetry.field_changes import FieldTracker
-from cluster.telemetry.input_kinds import RECORD, START, input_kind, message_kind
+from cluster.telemetry.input_kinds import START, TRACE_STARTED, input_kind, message_kind
 from cluster.telemetry.turn_reports import LossReport, TurnReport, decode_turn_reports
 from cluster.telemetry.turns import (
     FIELDS,
     ExternalEvent,
     GapCause,
     LostMessage,
-    Record,
     SentMessage,
     TraceInterrupted,
+    TraceRecord,
     Turn,
 )
 
@@ -71,7 +71,7 @@ class TraceMerger:
         began_us: The host time at which the trace starts.
     """
 
-    def __init__(self, on_record: Callable[[Record], None], began_us: Micros) -> None:
+    def __init__(self, on_record: Callable[[TraceRecord], None], began_us: Micros) -> None:
         self._on_record = on_record
         self.clock = TraceClock(began_us)
         self.in_flight = InFlightMessages()
@@ -158,19 +158,21 @@ class TraceMerger:
 
     def _merge_turn_report(self, node: NodeId, report: TurnReport) -> None:
         """Write a turn and, if earlier turns are missing, the node's whole state as soon as a report includes it."""
-        if report.input == RECORD and node in self._fields:
+        if report.input == TRACE_STARTED and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
             self._write_turn(node, report)
             return
         self._stale.discard(node)
         self.in_flight.pop_all_to(node)  # the node may have received any of these in the gap
-        if report.input in (START, RECORD):
+        if report.input in (START, TRACE_STARTED):
             self._write_turn(node, report)
             return
         # The fields include the changes made in the gap, so record them as a state and not as this input's effects.
         self._write_turn(node, replace(report, raft_state=()))
-        self._write_turn(node, TurnReport(report.at_us, report.node_time_us, RECORD, report.raft_state, (), (), ()))
+        self._write_turn(
+            node, TurnReport(report.at_us, report.node_time_us, TRACE_STARTED, report.raft_state, (), (), ())
+        )
 
     def _find_leader_membership(self, node: NodeId, report: TurnReport) -> MembershipChanged | None:
         """Return the membership that `node` last announced as leader, or None unless it still leads that term."""
@@ -178,7 +180,7 @@ class TraceMerger:
         state = dict(zip(FIELDS, report.raft_state, strict=False))
         if known is None or state.get("role") != "leader" or state.get("term") != known.term:
             return None
-        return MembershipChanged(known.index, known.term, known.membership, known.committed)
+        return MembershipChanged(known.index, known.term, known.membership, known.is_committed)
 
     def _write_turn(self, node: NodeId, report: TurnReport) -> None:
         """Write the record of a turn at a new step, matching a received message to its sending."""
@@ -203,7 +205,7 @@ class TraceMerger:
         fields = self._fields.setdefault(node, FieldTracker())
         changed = fields.update(report.raft_state, report.node_time_us - now) if report.raft_state else ()
         # Tracing begins or resumes at a RECORD turn, so the trace lacks the turn in which the membership changed.
-        membership = self._find_leader_membership(node, report) if kind == RECORD else None
+        membership = self._find_leader_membership(node, report) if kind == TRACE_STARTED else None
         reports = report.events if membership is None else (membership, *report.events)
         self._on_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports))
         for receiver in sorted({outgoing.receiver for outgoing in sent}):

@@ -32,7 +32,7 @@ from cluster.telemetry.events import (
     RoleReported,
 )
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, RoleInferred
-from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, TYPES_MAX, MessageRecord
+from cluster.telemetry.traffic import ALL_CLIENTS, MESSAGE_DELIVERED, MESSAGE_DROPPED, TYPES_MAX, MessageRecord
 from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
@@ -51,8 +51,8 @@ FREQUENT_WINDOW_US: Final[Micros] = 3 * SECOND
 # Kinds that have a special meaning in a trace. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
     input_kinds.START,
-    input_kinds.RECORD,
-    input_kinds.WAKE,
+    input_kinds.TRACE_STARTED,
+    input_kinds.RESUMED,
     input_kinds.DISK,
     input_kinds.TIMER,
     input_kinds.REQUEST,
@@ -136,9 +136,9 @@ class TraceBuilder:
             return
         elif isinstance(traced.sent.message, ObservedMessage) and traced.sent.message.record.body != record.body:
             self._add_send_turn(record.changed_us, [ObservedMessage(record)], is_edit=True)
-        if record.state == DELIVERED:
+        if record.state == MESSAGE_DELIVERED:
             self._add_delivery(record)
-        elif record.state == DROPPED:
+        elif record.state == MESSAGE_DROPPED:
             self._add_loss(record)
 
     def _add_delivery(self, record: MessageRecord) -> None:
@@ -158,7 +158,7 @@ class TraceBuilder:
 
     def _register_participant(self, name: str) -> str:
         """Add a sender or receiver to `participants`, and return its name there. All clients share one name."""
-        participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else CLIENTS
+        participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else ALL_CLIENTS
         self.participants.add(participant)
         return participant
 
@@ -182,7 +182,7 @@ class TraceBuilder:
         # Collapse traffic to or from a client or service. Between nodes, collapse only the frequent types.
         if not (record.sender in self._nodes and record.dest in self._nodes):
             return True
-        key = (self._register_kind(record), record.state == DROPPED)
+        key = (self._register_kind(record), record.state == MESSAGE_DROPPED)
         if key not in self._recent:
             self._recent[key] = deque(maxlen=FREQUENT_MESSAGES_PER_NODE * len(self._nodes))
         times = self._recent[key]

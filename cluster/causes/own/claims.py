@@ -15,7 +15,7 @@ from cluster.causes.claims import Claim, Effects, Input, MessageSummary
 from cluster.core.types import NodeId
 
 
-class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
+class UserMessageSummary(MessageSummary, frozen=True, omit_defaults=True):
     """The summary of a message between user-supplied nodes.
 
     Attributes:
@@ -27,7 +27,7 @@ class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
     is_manual: bool = False
 
 
-class Origin(Input, frozen=True, tag="origin"):
+class SendCause(Input, frozen=True, tag="origin"):
     """Why `sender` sent the message `message_id`, such as "n1 sends m7 after receiving m5".
 
     The router sees a send as a separate event, so its inferred cause takes the place of the node's input.

@@ -19,10 +19,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim, Handled, MessageSummary, Witnessed
+from cluster.causes.claims import Claim, InputHandled, MessageSummary, Witnessed
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
-from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
+from cluster.causes.own.claims import (
+    FaultDropped,
+    Leadership,
+    NodeObserved,
+    RoleEvidence,
+    SendCause,
+    UserMessageSummary,
+)
 from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
@@ -97,18 +104,18 @@ class ObservedExplainer(Explainer):
         record = payload.record
         body = record.body if len(record.body) <= SUMMARY_CHARS_MAX else f"{record.body[: SUMMARY_CHARS_MAX - 1]}…"
         sender, receiver, body = map(mask_controls, (record.sender, record.dest, body))
-        return RawSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual)
+        return UserMessageSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual)
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.body_without_ids
 
-    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+    def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
         """Add the inferred cause of a send, or the evidence for a role change."""
         match turn.input:
             case Emitted(message=ObservedMessage(record=record), is_edit=is_edit):
                 kind = "edit" if is_edit else record.cause_kind
-                return replace(claim, input=Origin(record.id, mask_controls(record.sender), kind, record.cause))
+                return replace(claim, input=SendCause(record.id, mask_controls(record.sender), kind, record.cause))
             case RoleInferred(evidence=evidence):
                 return replace(claim, input=RoleEvidence(mask_controls(evidence)), effects=find_leadership_change(turn))
         return claim
@@ -136,9 +143,9 @@ class ObservedExplainer(Explainer):
             return Causes((), output and (self.find_deciding_turn(trace, output.sent[0], output) or output))
         return None
 
-    def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+    def find_deferred_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Return the ids of the messages caused by the message that `turn` received."""
-        return trace.index(MessagesByCause).effects.get(turn.trigger, ()) if turn.sender else ()
+        return trace.protocol_index(MessagesByCause).effects.get(turn.trigger, ()) if turn.sender else ()
 
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
@@ -194,7 +201,7 @@ def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
 class ObservedProtocols(ProtocolSet):
     """The `ProtocolSet` for user-supplied nodes. Message kinds are added as they are seen."""
 
-    is_observed = True
+    has_user_nodes = True
     causal_chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end
 
     def __init__(self) -> None:

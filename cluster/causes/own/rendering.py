@@ -8,7 +8,14 @@ A `Turn` is one event at one node, such as a change of its role, which the route
 
 from __future__ import annotations
 
-from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
+from cluster.causes.own.claims import (
+    FaultDropped,
+    Leadership,
+    NodeObserved,
+    RoleEvidence,
+    SendCause,
+    UserMessageSummary,
+)
 from cluster.causes.rendering import (
     describe_effect_list,
     format_count,
@@ -36,13 +43,13 @@ def describe_leadership(turn: Turn) -> str:
 
 
 @format_message_details.register
-def _render_message_details(message: RawSummary) -> str:
+def _render_message_details(message: UserMessageSummary) -> str:
     """Return the start of the message's body, marked "manual" if an operator sent or changed the message."""
     return f"{message.body}, manual" if message.is_manual else message.body
 
 
 @format_pending_state.register
-def _render_pending_state(message: RawSummary) -> str:
+def _render_pending_state(message: UserMessageSummary) -> str:
     """Describe a message that has been neither received nor lost."""
     return "not delivered yet"  # it may be held or in flight
 
@@ -61,7 +68,7 @@ def _render_role_evidence(input: RoleEvidence, node: NodeId) -> str:
 
 
 @format_input.register
-def _render_send_cause(input: Origin, node: NodeId) -> str:
+def _render_send_cause(input: SendCause, node: NodeId) -> str:
     """Describe why a message was sent."""
     message = f"m{input.message_id}"
     match input.kind:

@@ -147,7 +147,7 @@ class ObservedRun(LoggedRun):
             self._builder.add_sent_messages(entry)
         elif isinstance(entry, MessageRecord):
             self._builder.add_message_update(entry)
-            if entry.state in (traffic.HELD, traffic.IN_FLIGHT):
+            if entry.state in (traffic.MESSAGE_HELD, traffic.MESSAGE_IN_FLIGHT):
                 self.undelivered[entry.id] = entry
             else:
                 self.undelivered.pop(entry.id, None)

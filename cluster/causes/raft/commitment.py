@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
-from cluster.causes.claims import Claim, Handled
+from cluster.causes.claims import Claim, InputHandled
 from cluster.causes.raft.configurations import configuration_of_commit, current_configuration
 from cluster.causes.raft.entries import HeldEntry, list_entries_at_index, log_after
 from cluster.causes.raft.entry_claims import (
@@ -33,7 +33,7 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot
 from cluster.core.raft.ready import SnapshotInstalled
 from cluster.core.types import NodeId
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 
 
@@ -76,7 +76,7 @@ def _first_commit(trace: RunTrace, node: NodeId, index: int, until_step: int) ->
 def _is_leader_decision(turn: Turn) -> bool:
     """Check whether a commit index rose because the node counted a quorum, and not because it learned the value."""
     from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, AppendEntries | InstallSnapshot)
-    return not from_leader and turn.input_kind not in (START, RECORD)
+    return not from_leader and turn.input_kind not in (START, TRACE_STARTED)
 
 
 def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator[Claim]:
@@ -85,7 +85,7 @@ def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> I
     if _is_leader_decision(commit_turn):
         yield from _describe_leader_commit(trace, commit_turn, index)
         return
-    if commit_turn.input_kind == RECORD:
+    if commit_turn.input_kind == TRACE_STARTED:
         yield CommitNotTraced(commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause)
     else:
         yield CommitLearned(
@@ -95,7 +95,7 @@ def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> I
     decision = _find_original_commit(trace, index, term, commit_turn.step)
     if decision is not None:
         yield from _describe_leader_commit(trace, decision, index)
-    elif commit_turn.input_kind != RECORD:
+    elif commit_turn.input_kind != TRACE_STARTED:
         senders = [commit_turn.sender] if commit_turn.sender else []
         yield from gap_claims(trace, senders, 0, commit_turn.step) or gap_claims(
             trace, trace.nodes, 0, commit_turn.step
@@ -166,7 +166,7 @@ def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: in
     yield EntryNotCommitted(step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle)
     if entry.term and (decision := _find_original_commit(trace, index, entry.term, step)) is not None:
         yield from [
-            claim for claim in _describe_leader_commit(trace, decision, index) if not isinstance(claim, Handled)
+            claim for claim in _describe_leader_commit(trace, decision, index) if not isinstance(claim, InputHandled)
         ]
     yield from describe_replication(trace, index, entry, step)
     yield from _report_gaps_in_quorum(trace, node, quorum, step)

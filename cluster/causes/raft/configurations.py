@@ -52,7 +52,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
     term = trace.int_value(node, "term", until_step)
     reports = [
         (turn, report)
-        for turn in trace.index(LogReplay).reconfigurations
+        for turn in trace.protocol_index(LogReplay).reconfigurations
         if turn.step <= until_step
         for report in _configuration_reports(turn)
     ]
@@ -69,7 +69,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
 
 def last_configuration_report(trace: RunTrace, node: NodeId, step: int) -> MembershipChanged | None:
     """Return the configuration that `node` last reported up to `step`, or None if it is not the leader then."""
-    newest_first = reversed(trace.index(LogReplay).reconfigurations)
+    newest_first = reversed(trace.protocol_index(LogReplay).reconfigurations)
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
     if turn is None or trace.value(node, "role", step) != "leader" or trace.find_gap(node, turn.step, step) is not None:
         return None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.causes.claims import Claim, Handled, Losses, MessageSummary
+from cluster.causes.claims import Claim, InputHandled, Losses, MessageSummary
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import Micros, NodeId
 
@@ -71,7 +71,7 @@ class TimerReset(Claim, frozen=True):
     `reset_by` describes the input that reset the timer at `step`.
     """
 
-    reset_by: Handled = msgspec.field(name="cause")
+    reset_by: InputHandled = msgspec.field(name="cause")
     expired_step: int
     waited_us: Micros
 

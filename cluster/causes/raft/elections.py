@@ -18,7 +18,7 @@ from cluster.causes.raft.observations import effects_of, is_election_timeout
 from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
 from cluster.causes.trace import Gap, RunTrace
 from cluster.causes.why import follow_causes
-from cluster.core.effects import Order
+from cluster.core.effects import OperatorCommand
 from cluster.core.raft.messages import (
     AppendEntries,
     AppendEntriesResponse,
@@ -26,7 +26,7 @@ from cluster.core.raft.messages import (
     RequestVoteResponse,
     TimeoutNow,
 )
-from cluster.core.raft.ready import VoteHeard
+from cluster.core.raft.ready import VoteResponseReceived
 from cluster.core.types import NodeId
 from cluster.telemetry.input_kinds import DISK, PRE_VOTE_RESPONSE, TIMER
 from cluster.telemetry.turns import SentMessage, Turn
@@ -75,7 +75,7 @@ def _find_transfer_command(trace: RunTrace, sent: SentMessage, sending_turn: Tur
     if sending_turn.change("role") is not None:
         return None
     for turn in (sending_turn, *trace.turns_before(sending_turn)):
-        if turn.input == Order("transfer", sent.receiver):
+        if turn.input == OperatorCommand("transfer", sent.receiver):
             return turn
         if turn.change("role") is not None:
             break
@@ -110,7 +110,12 @@ def _earlier_votes(
     counted: dict[NodeId, int] = {}  # voter -> the message that carried its vote
     for turn in trace.turns_between(starting_turn, winning_turn):
         vote = next(
-            (report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == is_pre_vote), None
+            (
+                report
+                for report in turn.reports
+                if isinstance(report, VoteResponseReceived) and report.is_pre_vote == is_pre_vote
+            ),
+            None,
         )
         if vote is None:
             continue

@@ -32,7 +32,7 @@ class HeldEntry(msgspec.Struct, frozen=True):
 
 def log_after(trace: RunTrace, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
-    states = reversed(trace.index(LogReplay).history(turn.node, turn.step))
+    states = reversed(trace.protocol_index(LogReplay).history(turn.node, turn.step))
     position = trace.turn_index(turn)
     return next(
         (state for state in states if state.turn is not None and trace.turn_index(state.turn) <= position), EMPTY_LOG
@@ -43,7 +43,7 @@ def list_entries_at_index(trace: RunTrace, node: NodeId, index: int, until_step:
     """List the entries that `node` held at `index` up to step `until_step`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
-    for state in trace.index(LogReplay).history(node, until_step):
+    for state in trace.protocol_index(LogReplay).history(node, until_step):
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
@@ -65,7 +65,11 @@ def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | No
 def first_synced_step(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> int | None:
     """Return the first step up to `until_step` at which the trace shows the entry durable on the disk of `node`."""
     return next(
-        (state.step for state in trace.index(LogReplay).history(node, until_step) if state.has_synced(index, term)),
+        (
+            state.step
+            for state in trace.protocol_index(LogReplay).history(node, until_step)
+            if state.has_synced(index, term)
+        ),
         None,
     )
 

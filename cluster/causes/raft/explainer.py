@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from typing import ClassVar, cast
 
-from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.claims import Claim, InputHandled, MessageSummary
 from cluster.causes.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
@@ -51,7 +51,7 @@ class RaftExplainer(Explainer):
     def grouping_key(self, sent: SentMessage) -> Hashable:
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
-    def add_turn_details(self, claim: Handled, turn: Turn) -> Handled:
+    def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
         return refine_handled(claim, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:

@@ -20,7 +20,7 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries
 from cluster.core.raft.ready import MembershipChanged, SnapshotInstalled
 from cluster.core.types import NodeId
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 
 _TermRuns = tuple[tuple[int, int], ...]  # (first index, term), oldest first
@@ -73,7 +73,9 @@ class LogReplay:
         if turn.node not in self._fields:
             self._fields[turn.node] = dict.fromkeys((*_LOG_FIELDS, "term"), 0)
         fields = self._fields[turn.node]
-        is_log_changed = turn.input_kind in (START, RECORD) or (bool(turn.reports) and turn.truncated_range is not None)
+        is_log_changed = turn.input_kind in (START, TRACE_STARTED) or (
+            bool(turn.reports) and turn.truncated_range is not None
+        )
         for change in turn.changed:
             if change.field in fields and isinstance(change.after, int):
                 fields[change.field] = change.after
@@ -109,7 +111,7 @@ def _runs_after(
     last_index = fields["last_index"]
     last_term = fields["last_term"]
     node_states = logs.get(turn.node, [])
-    if turn.input_kind in (START, RECORD):
+    if turn.input_kind in (START, TRACE_STARTED):
         return _runs_ending_with(
             node_states, last_index, last_term
         ), EntrySource.DISK if turn.input_kind == START else None

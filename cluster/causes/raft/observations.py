@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.causes.claim_builders import build_gap_claim
 from cluster.causes.claims import (
     ClientInput,
-    Handled,
+    InputHandled,
     MessageInput,
     MessageSummary,
     Operation,
@@ -19,7 +19,7 @@ from cluster.causes.claims import (
 )
 from cluster.causes.raft.claims import NodeStatus, RaftEffects, RaftMessageSummary, RaftTimerInput, RoleChange, VoteCast
 from cluster.causes.trace import RunTrace
-from cluster.core.effects import FromClient, FromClients
+from cluster.core.effects import ClientBatch, FromClient
 from cluster.core.kv.ops import Cas, Delete, Get, InSession, Put
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -31,7 +31,7 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.types import NodeId
-from cluster.telemetry.input_kinds import RECORD, START, TIMER
+from cluster.telemetry.input_kinds import START, TIMER, TRACE_STARTED
 from cluster.telemetry.turns import SentMessage, Turn
 
 
@@ -65,7 +65,7 @@ def summarize_raft_message(base: MessageSummary, message: RaftMessage) -> RaftMe
 
 def requests_of(turn: Turn) -> tuple[FromClient, ...]:
     """Return the client requests that a turn handled."""
-    inputs = turn.input.requests if isinstance(turn.input, FromClients) else (turn.input,)
+    inputs = turn.input.requests if isinstance(turn.input, ClientBatch) else (turn.input,)
     return tuple([request for request in inputs if isinstance(request, FromClient)])
 
 
@@ -103,7 +103,7 @@ def effects_of(turn: Turn) -> RaftEffects:
 
     START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
     """
-    if turn.input_kind in (START, RECORD):
+    if turn.input_kind in (START, TRACE_STARTED):
         return RaftEffects()
     leader = turn.change("leader")
     commit = turn.change("commit")
@@ -114,7 +114,7 @@ def effects_of(turn: Turn) -> RaftEffects:
     return RaftEffects(
         role=_role_change(turn),
         follows=follows,
-        votes=tuple([VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
+        votes=tuple([VoteCast(vote.candidate, vote.is_pre_vote, vote.granted, vote.cause) for vote in votes]),
         truncated=turn.truncated_range,
         commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
     )
@@ -130,7 +130,7 @@ def _role_change(turn: Turn) -> RoleChange | None:
     return RoleChange(str(role.before), str(role.after), report.term, report.cause)
 
 
-def refine_handled(handled: Handled, turn: Turn) -> Handled:
+def refine_handled(handled: InputHandled, turn: Turn) -> InputHandled:
     """Add Raft's details to the description of a turn.
 
     The details are the turn's effects and, depending on the input, whether the node rejected the message, whether the

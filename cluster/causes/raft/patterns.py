@@ -67,7 +67,8 @@ def _decides_vote(turn: Turn, pattern: Pattern) -> bool:
     """Check whether the node granted a vote (the event `vote`) or rejected one (`rejected`). Pre-votes do not count."""
     granted = pattern.event == "vote"
     return any(
-        isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
+        isinstance(report, VoteDecided) and report.granted is granted and not report.is_pre_vote
+        for report in turn.reports
     )
 
 

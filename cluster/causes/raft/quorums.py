@@ -38,7 +38,7 @@ def holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_ste
     """Check whether `node` still has the entry on disk after `until_step`."""
     if trace.gap_at(node, until_step) is not None:
         return None
-    state = trace.index(LogReplay).state_at(node, until_step)
+    state = trace.protocol_index(LogReplay).state_at(node, until_step)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
@@ -48,7 +48,7 @@ def has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_
         return True
     created = creation_step(trace, index, term, until_step)
     if trace.find_gap(node, created, until_step) is not None or any(
-        state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until_step)
+        state.has_synced(index, 0) for state in trace.protocol_index(LogReplay).history(node, until_step)
     ):
         return None
     return False

@@ -30,7 +30,7 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     first, last, commit, durable = (
         int(trace.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )
-    log = trace.index(LogReplay).state_at(node, step)
+    log = trace.protocol_index(LogReplay).state_at(node, step)
     entries = {
         (index, entry.term): entry
         for turn in trace.turns_of(node, step)

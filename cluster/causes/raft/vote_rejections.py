@@ -43,7 +43,9 @@ def explain_newest_rejection(trace: RunTrace, nodes: tuple[NodeId, ...], step: i
 
 def _explain_rejection(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
     message = turn.trigger if trace.find_message(turn.trigger) is not None else 0
-    rejected = VoteRejected(turn.step, turn.node, report.candidate, report.term, report.pre, message, report.cause)
+    rejected = VoteRejected(
+        turn.step, turn.node, report.candidate, report.term, report.is_pre_vote, message, report.cause
+    )
     field = None if report.cause is None else FIELD_BY_RULE.get(report.cause.code)
     changed = None if field is None else trace.change_before(turn, field)
     if changed is None:

@@ -58,7 +58,7 @@ def detect_format(text: str) -> str:
     raise Malformed(number, f"unrecognized format in {line.strip()[:40]!r}: expected one of {known}")
 
 
-def entries(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+def parse_entries(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Parse a history in the format `format_name`, which is detected if empty.
 
     `skipped` counts skipped input by reason. Raise `Malformed` for an unrecognized format or an invalid record.
@@ -69,7 +69,7 @@ def entries(text: str, format_name: str = "", skipped: SkipReasons | None = None
 
 def read(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
     """Parse a history into a list; see `parse_entries`."""
-    return list(entries(text, format_name, skipped))
+    return list(parse_entries(text, format_name, skipped))
 
 
 def _strip_colours(text: str) -> str:

@@ -93,7 +93,7 @@ class Monitors:
         if self._samples_gossip and type(event) is NodeState and event.gossip is not None:
             violations += self.feed(
                 build_gossip_sample(
-                    event.node, event.at_us, event.epoch, event.gossip_rounds, event.gossip, event.beliefs
+                    event.node, event.at_us, event.epoch, event.gossip_rounds, event.gossip, event.peer_statuses
                 )
             )
         return violations

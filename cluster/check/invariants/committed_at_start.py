@@ -40,7 +40,7 @@ class CommittedAtStart:
         """Start waiting for a report from every node of the lab."""
         self._awaited = set(event.nodes)
         self._ready = []
-        self._committed_before_lab = (event.committed_term, event.committed)
+        self._committed_before_lab = (event.previous_commit_term, event.previous_commit_index)
 
     def on_process_changed(self, event: ProcessChanged) -> MissingEntries | None:
         """Stop waiting for a node that exited. If it was the last, return any evidence of missing entries."""
@@ -67,31 +67,31 @@ def _find_missing_entries(
 
     `previous_commit` is the (term, index) of the newest entry that the previous lab knew to be committed.
     """
-    newest = max(started_nodes, key=lambda event: event.committed, default=None)
-    if newest is None or newest.group is None:
+    newest = max(started_nodes, key=lambda event: event.commit_index, default=None)
+    if newest is None or newest.membership is None:
         return None
     # Look for the newest entry that any log records as committed. All logs may be damaged alike, so also use the
     # previous lab's commit index.
-    entry, source = max(((newest.committed_term, newest.committed), newest.node), (previous_commit, "the previous lab"))
+    entry, source = max(((newest.commit_term, newest.commit_index), newest.node), (previous_commit, "the previous lab"))
     # A log lacks the entry if its last term is older, or is equal and the log ends before the entry (Raft §5.4.1).
-    behind = {event.node: event for event in started_nodes if (event.last_term, event.recovered) < entry}
+    behind = {event.node: event for event in started_nodes if (event.last_term, event.last_index) < entry}
     lacking = {node: behind[node] for node in sorted_by_number(behind)}
     # Use the cluster membership at the newest committed entry. The next membership may already be active, but the
     # majorities of consecutive memberships overlap (§6).
-    if not _can_elect_leader(newest.group, lacking):
+    if not _can_elect_leader(newest.membership, lacking):
         return None
-    first = min(max(event.recovered for event in lacking.values()) + 1, entry[1])
+    first = min(max(event.last_index for event in lacking.values()) + 1, entry[1])
     last = entry[1]
     subject = f"entry {first} is" if first == last else f"entries {first} to {last} are"
-    ends = ", ".join(f"{event.node}'s log ends at {event.recovered}" for event in lacking.values())
+    ends = ", ".join(f"{event.node}'s log ends at {event.last_index}" for event in lacking.values())
     observations = (
         Observation(
             newest.node,
             newest.at_us,
-            f"{source} recorded entry {last} (term {entry[0]}) as committed (voters: {newest.group})",
+            f"{source} recorded entry {last} (term {entry[0]}) as committed (voters: {newest.membership})",
         ),
         *(
-            Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})")
+            Observation(event.node, event.at_us, f"log ends at {event.last_index} (term {event.last_term})")
             for event in lacking.values()
         ),
     )

@@ -16,7 +16,7 @@ import msgspec
 from cluster.check.violation import Observation
 from cluster.core.gossip.status import DetectorSettings, GossipStatus, WorkloadKeys
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import Belief
+from cluster.telemetry.events import PeerStatus
 
 _NO_KEYS = WorkloadKeys("", 0, ())
 
@@ -81,7 +81,7 @@ class GossipSample(msgspec.Struct, frozen=True):
 
 
 def build_gossip_sample(
-    node: NodeId, at_us: Micros, epoch: int, rounds: int, status: GossipStatus, beliefs: Iterable[Belief]
+    node: NodeId, at_us: Micros, epoch: int, rounds: int, status: GossipStatus, beliefs: Iterable[PeerStatus]
 ) -> GossipSample:
     """Combine the parts of a node's periodic report into a sample."""
     workload = {keys.node: keys for keys in status.workload_keys}

@@ -38,7 +38,7 @@ class LiveNodesMarkedUp(Monitor):
         self._previous.pop(lost.node, None)
 
     def _on_suspicion_changed(self, event: SuspicionChanged) -> None:
-        if not event.convicted:
+        if not event.is_suspected:
             self._cleared_us[event.node, event.subject] = event.at_us
             forget_oldest(self._cleared_us, NODES_KEPT_MAX**2)
 

@@ -69,7 +69,7 @@ class NoConvictionAfterLocalPause(Monitor):
         node = event.node
         pause = self._last_pause.get(node)
         settings = self._settings.get(node)
-        if not event.convicted or pause is None or settings is None or node in self._with_clock_fault:
+        if not event.is_suspected or pause is None or settings is None or node in self._with_clock_fault:
             return None
         # Without a clock fault, the node's time never runs faster than the time of events.
         after_us = event.at_us - pause.at_us

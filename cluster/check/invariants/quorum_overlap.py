@@ -38,7 +38,7 @@ class QuorumOverlap(Monitor):
             return None
         if not quorums_intersect(previous.membership, event.membership):
             return self._report_unsafe_change(event, previous, "although their quorums can be disjoint")
-        if not previous.committed:
+        if not previous.is_committed:
             return self._report_unsafe_change(event, previous, "before the previous change is committed")
         return None
 
@@ -49,7 +49,7 @@ class QuorumOverlap(Monitor):
             Observation(
                 previous.node,
                 previous.at_us,
-                f"entry {previous.index}: {previous.membership}{'' if previous.committed else ' (not committed)'}",
+                f"entry {previous.index}: {previous.membership}{'' if previous.is_committed else ' (not committed)'}",
             ),
             Observation(event.node, event.at_us, f"entry {event.index}: {event.membership}"),
         )

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from cluster.check.formats.records import MISNAMED_TIME_SUFFIX, UNKNOWN_FIELD_PREFIX
 from cluster.check.history_checker import HistoryResult
-from cluster.check.models import State, observed_value
+from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operations
 from cluster.check.reasons import Reason, ReasonKind
 from cluster.check.reporting.witness_diagram import (
@@ -50,7 +50,7 @@ class RegisterReport(NamedTuple):
 
     def build_witnesses(self) -> list[Witness]:
         """Build the witness of the first violation, if there is one. This can be slow."""
-        return [build_witness(finding, self.operations.by_key[finding.key]) for finding in self.result.findings[:1]]
+        return [build_witness(finding, self.operations.by_key[finding.key]) for finding in self.result.violations[:1]]
 
 
 def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:
@@ -87,7 +87,7 @@ def format_details(
             else []
         )
         lines += ["", *_format_headline(witness, width), *hint, "", *draw_witness(witness, width)]
-    others = [finding.key or "the register" for finding in result.findings[1:]]
+    others = [finding.key or "the register" for finding in result.violations[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
@@ -178,15 +178,15 @@ def _describe_reason(reason: Reason) -> str:
 
 def _format_undecided_keys(operations: Operations, result: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
-    others = {key: reason for key, reason in result.undecided.items() if key not in result.first_values}
+    others = {key: reason for key, reason in result.undecided.items() if key not in result.required_initial_values}
     for key, reason in list(others.items())[:_UNDECIDED_KEYS_SHOWN_MAX]:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
     if len(others) > _UNDECIDED_KEYS_SHOWN_MAX:
         lines.append(f"undecided: {_describe_omitted_keys(len(others))}")
     if not operations.completed:
         lines.append("the history cannot be checked because no operation succeeded")
-    if result.first_values:
-        lines += _format_initial_values(result.first_values, len(operations.by_key), width)
+    if result.required_initial_values:
+        lines += _format_initial_values(result.required_initial_values, len(operations.by_key), width)
     return lines
 
 
@@ -195,7 +195,7 @@ def _describe_omitted_keys(key_count: int) -> str:
     return f"{omitted} more key{'s' * (omitted != 1)}"
 
 
-def _format_initial_values(values_by_key: dict[str, tuple[State, ...]], key_count: int, width: int) -> list[str]:
+def _format_initial_values(values_by_key: dict[str, tuple[Value, ...]], key_count: int, width: int) -> list[str]:
     """Describe the keys whose verdict depends on the unknown initial value, and suggest `--initial` values."""
     lines = [""]
     for key, values in list(values_by_key.items())[:_UNDECIDED_KEYS_SHOWN_MAX]:
@@ -240,9 +240,9 @@ def build_json_report(
         "keys": len(operations.by_key),
         "ms": elapsed_ms,
         "steps": result.steps,
-        "violated": [finding.key for finding in result.findings],
+        "violated": [finding.key for finding in result.violations],
         "undecided": result.undecided,
-        "first_values": result.first_values,
+        "first_values": result.required_initial_values,
         "passed_over": operations.passed_over,
         "witness": _witness_document(witnesses[0]) if witnesses else None,
     }
@@ -265,7 +265,7 @@ def _witness_document(witness: Witness) -> dict[str, Any]:
                 "value": entry.operation.value,
                 "type": entry.operation.outcome or "open",
                 "invoked_ns": entry.operation.invoked_ns,
-                "returned_ns": entry.operation.returned_ns if entry.returned_at is not None else None,
+                "returned_ns": entry.operation.completed_ns if entry.returned_at is not None else None,
                 "line": entry.operation.line,
                 "could_see": entry.possible_values,
                 "could_see_more": entry.has_more_values,

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from cluster.check.models import State
+from cluster.check.models import Value
 from cluster.check.witness import Witness, WitnessOperation
 from cluster.text.wrapping import wrap_words
 
@@ -131,7 +131,7 @@ def _format_operation_table(operations: Sequence[WitnessOperation], width: int) 
     times = [
         time
         for entry in operations
-        for time in (entry.operation.invoked_ns, entry.operation.returned_ns)
+        for time in (entry.operation.invoked_ns, entry.operation.completed_ns)
         if time is not None
     ]
     since_ns = min(times, default=0)
@@ -187,7 +187,7 @@ def describe_operation(entry: WitnessOperation) -> str:
     return f"{operation.name} {argument}".strip() + failed
 
 
-def format_value(value: State) -> str:
+def format_value(value: Value) -> str:
     """Format a value, or `nil` for None. Elide the middle of a very long value."""
     if value is None:
         return "nil"
@@ -205,13 +205,15 @@ def _format_interval(entry: WitnessOperation, since_ns: int, unit_ns: int, unit:
     operation = entry.operation
     end_text = "unknown" if operation.outcome == "info" else "open"
     if entry.returned_at is not None:
-        end_text = "" if operation.returned_ns is None else f"{(operation.returned_ns - since_ns) / unit_ns:.3f} {unit}"
+        end_text = (
+            "" if operation.completed_ns is None else f"{(operation.completed_ns - since_ns) / unit_ns:.3f} {unit}"
+        )
     if operation.invoked_ns is None:
         return end_text if entry.returned_at is None else ""
     return f"{(operation.invoked_ns - since_ns) / unit_ns:.3f} – {end_text}"
 
 
-def format_alternatives(values: Iterable[State], has_more: bool = False) -> str:
+def format_alternatives(values: Iterable[Value], has_more: bool = False) -> str:
     """Format values as `1, 2 or nil`. With `has_more`, end the list with "others"."""
     formatted = [format_value(value) for value in values]
     if not formatted:

@@ -27,7 +27,7 @@ _OUTCOMES: Final[dict[str, Outcome]] = {"ok": "ok", "fail": "fail", "info": "inf
 _SCALARS = frozenset((int, str, float, bool, type(None)))
 
 
-def peek_is_workload(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[HistoryEntry]]:
+def peek_is_non_register(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[HistoryEntry]]:
     """Detect from its first entries whether a history belongs to a non-register workload.
 
     The first operation other than a read decides. Return the result and an iterator over all entries, including the

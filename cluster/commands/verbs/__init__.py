@@ -45,16 +45,16 @@ VERBS: tuple[Verb, ...] = (
 # The `reject` verb is not in `VERBS`, because only a lab that runs external servers, such as etcd, accepts it. The
 # lookup tables still include it, so that its faults can be displayed.
 _KNOWN_VERBS = (*VERBS, network.REJECT)
-BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
+BY_STORED_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
 # The verbs that are available only while an incident (a scripted failure scenario) is running.
-RUN_VERBS: tuple[Verb, ...] = incident.VERBS
-RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}
+INCIDENT_VERBS: tuple[Verb, ...] = incident.VERBS
+INCIDENT_VERBS_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in INCIDENT_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _TIMING_WORDS = ("at", "before", "every", "for")
 
 
-def verb_at(line: str) -> Verb | None:
+def find_leading_verb(line: str) -> Verb | None:
     """Return the verb that a line starts with, under any of its spellings and in any letter case."""
     words = normalize_characters(line).lower().split(maxsplit=1)
     return BY_SPELLING.get(words[0].strip("\"'")) if words else None
@@ -70,6 +70,6 @@ def display_command(text: str) -> str:
     position = 0
     while position < len(words) and words[position] in _TIMING_WORDS:
         position += 2
-    if position < len(words) and words[position] in BY_NAME:
-        words[position] = BY_NAME[words[position]].name
+    if position < len(words) and words[position] in BY_STORED_NAME:
+        words[position] = BY_STORED_NAME[words[position]].name
     return " ".join(words)

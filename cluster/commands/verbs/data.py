@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.quantities import read_ops_rate
+from cluster.commands.quantities import parse_ops_rate
 from cluster.commands.verb import (
     DANGER_NONE,
     Verb,
@@ -80,7 +80,7 @@ def _parse_workload(line: Line) -> Workload:
         return line.end_with(Workload(None if word.key == "on" else 0))
     if line.words and line.words[0].key in ("ops", "ops/s", "/s", "operations/s"):
         word = Word(f"{word.text} {line.words.pop(0).text}", word.column)
-    rate = read_ops_rate(word.text)
+    rate = parse_ops_rate(word.text)
     if rate is None or rate > _OPS_PER_S_MAX or rate != int(rate):
         raise invalid_word(
             word, f"'on', 'off' or a rate of at most {_OPS_PER_S_MAX} operations per second", ("on", "off")

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.normalization import match_name
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_MEMORY_LOSS,
@@ -75,14 +75,14 @@ class HoldResponse(ResponseCommand, frozen=True):
     values: tuple[str, ...] = ()
 
     def canonical(self) -> str:
-        return f"hold-response {self.link} {write_duration(self.hold_us)}{_format_call_filter(self)}"
+        return f"hold-response {self.link} {format_exact_duration(self.hold_us)}{_format_call_filter(self)}"
 
     def predicted_effect(self) -> str:
-        delay = write_duration(self.hold_us)
+        delay = format_exact_duration(self.hold_us)
         return f"{self.callee} handles {_describe_calls(self)}, but responds {delay} late."
 
 
-class Arm(BaseCommand, frozen=True):
+class ArmFailpoint(BaseCommand, frozen=True):
     """Makes a process "pause", "crash", "term" or "delay" when it next reaches a failpoint.
 
     `for_us` is how long the process is paused, down or delayed. With "crash" or "term", 0 leaves the process down.
@@ -94,15 +94,15 @@ class Arm(BaseCommand, frozen=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        duration = f" {write_duration(self.for_us)}" if self.for_us else ""
+        duration = f" {format_exact_duration(self.for_us)}" if self.for_us else ""
         return f"arm {self.failpoint}@{self.process} {self.action}{duration}"
 
     def predicted_effect(self) -> str:
-        length = write_duration(self.for_us) if self.for_us else ""
+        length = format_exact_duration(self.for_us) if self.for_us else ""
         return f"When {self.process} next reaches {self.failpoint}, it {_describe_action(self.action, length)}."
 
 
-class Type(BaseCommand, frozen=True):
+class TypeInEditor(BaseCommand, frozen=True):
     """Inserts text at the user's cursor in an editor process."""
 
     editor: str
@@ -186,7 +186,7 @@ def _parse_hold_response(line: Line) -> HoldResponse:
     return HoldResponse(caller, callee, hold_us, *_parse_call_filter(line))
 
 
-def _parse_arm(line: Line) -> Arm:
+def _parse_arm(line: Line) -> ArmFailpoint:
     known = line.dialect.failpoints
     word = line.take("a failpoint of this incident")
     failpoint = match_name(word.text, known)
@@ -203,10 +203,10 @@ def _parse_arm(line: Line) -> Arm:
         raise incomplete_command(line.text, "a duration such as 2s")
     line.expect_end()
     point, _, process = failpoint.partition("@")
-    return Arm(point, process, action.key, for_us)
+    return ArmFailpoint(point, process, action.key, for_us)
 
 
-def _parse_type(line: Line) -> Type:
+def _parse_type(line: Line) -> TypeInEditor:
     known = line.dialect.editors
     word = line.take("an editor of this run")
     editor = match_name(word.text, known)
@@ -217,7 +217,7 @@ def _parse_type(line: Line) -> Type:
     text = " ".join(line.remainder().split())
     if len(text) > TEXT_CHARS_MAX:
         raise ParseError(line.words[0].column, f"text too long: {len(text)} characters (maximum {TEXT_CHARS_MAX})")
-    return Type(editor, text)
+    return TypeInEditor(editor, text)
 
 
 VERBS = (

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, take_targets
-from cluster.commands.quantities import read_number
+from cluster.commands.quantities import parse_number
 from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_NONE,
@@ -45,7 +45,7 @@ class RunTo(BaseCommand, frozen=True):
         return f"to {self.event}"
 
 
-class Pace(BaseCommand, frozen=True):
+class SetPace(BaseCommand, frozen=True):
     """Sets the speed of the clocks of all nodes, clients and faults."""
 
     pace: float
@@ -54,7 +54,7 @@ class Pace(BaseCommand, frozen=True):
         return f"pace {pace_text(self.pace)}"
 
 
-class PaceStep(BaseCommand, frozen=True):
+class StepPace(BaseCommand, frozen=True):
     """Selects the next slower or faster entry of `PACES`, relative to the pace when the command runs."""
 
     slower: bool
@@ -78,17 +78,17 @@ def pace_text(pace: float) -> str:
     return next((text for text, known in PACES.items() if known == pace), f"{pace:g}")
 
 
-def _parse_pace(line: Line) -> Pace | PaceStep:
+def _parse_pace(line: Line) -> SetPace | StepPace:
     expected = "a pace (1, 1/2, 1/4, 1/10), 'slower' or 'faster'"
     word = line.take(expected)
     if word.key in ("slower", "faster"):
-        return line.end_with(PaceStep(word.key == "slower"))
-    pace = PACES.get(word.text, read_number(word.text))
+        return line.end_with(StepPace(word.key == "slower"))
+    pace = PACES.get(word.text, parse_number(word.text))
     if pace is not None and pace > 1:
         raise ParseError(word.column, "pace must be at most 1 (real time); use --profile for shorter timers")
     if pace is None or pace not in PACES.values():
         raise invalid_word(word, expected)
-    return line.end_with(Pace(pace))
+    return line.end_with(SetPace(pace))
 
 
 def _parse_resume(line: Line) -> Thaw | Resume:

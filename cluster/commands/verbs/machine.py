@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.commands.command import NodeCommand, duration_suffix
 from cluster.commands.line_reader import Line, invalid_quantity, parse_duration_word, take_targets
-from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
+from cluster.commands.quantities import format_exact_duration, format_number, parse_duration, parse_number
 from cluster.commands.verb import (
     ANY_TARGET,
     Verb,
@@ -27,7 +27,7 @@ class Skew(NodeCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         sign = "+" if self.skew_us > 0 else ""
-        return f"skew {self.targets_text} {sign}{write_duration(self.skew_us)}{duration_suffix(self.for_us)}"
+        return f"skew {self.targets_text} {sign}{format_exact_duration(self.skew_us)}{duration_suffix(self.for_us)}"
 
 
 class Drift(NodeCommand, frozen=True, kw_only=True):
@@ -37,7 +37,7 @@ class Drift(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"drift {self.targets_text} {write_number(self.factor)}{duration_suffix(self.for_us)}"
+        return f"drift {self.targets_text} {format_number(self.factor)}{duration_suffix(self.for_us)}"
 
 
 class Disk(NodeCommand, frozen=True, kw_only=True):
@@ -48,7 +48,7 @@ class Disk(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        delay = f" {write_duration(self.delay_us)}" if self.delay_us else ""
+        delay = f" {format_exact_duration(self.delay_us)}" if self.delay_us else ""
         return f"disk {self.targets_text} {self.mode}{delay}{duration_suffix(self.for_us)}"
 
     def nodes_with_failed_disk(self) -> tuple[NodeId, ...]:
@@ -58,7 +58,7 @@ class Disk(NodeCommand, frozen=True, kw_only=True):
 def _parse_skew(line: Line) -> Skew:
     targets = take_targets(line)
     word = line.take("a signed duration such as +500ms")
-    skew = read_duration(word.text)
+    skew = parse_duration(word.text)
     if not skew or abs(skew) > _SKEW_MAX_US:
         raise invalid_quantity(word, "a signed duration such as +500ms (at most 1h)", "ms", "s")
     return line.end_with(Skew(targets=targets, skew_us=skew, for_us=line.for_us))
@@ -67,7 +67,7 @@ def _parse_skew(line: Line) -> Skew:
 def _parse_drift(line: Line) -> Drift:
     targets = take_targets(line)
     word = line.take("a factor such as 1.02")
-    factor = read_number(word.text)
+    factor = parse_number(word.text)
     if factor is None or not 0.1 <= factor <= 10:
         raise invalid_word(word, "a factor between 0.1 and 10, such as 1.02")
     return line.end_with(Drift(targets=targets, factor=factor, for_us=line.for_us))

@@ -21,12 +21,12 @@ from cluster.commands.line_reader import (
 )
 from cluster.commands.quantities import (
     format_data_rate,
+    format_exact_duration,
+    format_percent,
     parse_data_rate,
-    read_duration,
-    read_number,
-    read_percent,
-    write_duration,
-    write_percent,
+    parse_duration,
+    parse_number,
+    parse_percent,
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Targets, format_targets
@@ -191,8 +191,8 @@ class Latency(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        jitter = f" ±{write_duration(self.jitter_us)}" if self.jitter_us else ""
-        return f"slow {self.links_text} {write_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
+        jitter = f" ±{format_exact_duration(self.jitter_us)}" if self.jitter_us else ""
+        return f"slow {self.links_text} {format_exact_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
 
 
 class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
@@ -203,7 +203,7 @@ class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"{self.verb} {self.links_text} {write_percent(self.chance)}{duration_suffix(self.for_us)}"
+        return f"{self.verb} {self.links_text} {format_percent(self.chance)}{duration_suffix(self.for_us)}"
 
     @property
     def blocks_links(self) -> bool:
@@ -307,7 +307,7 @@ def _parse_latency(line: Line) -> Latency:
     if line.words:
         word = line.take("a jitter")
         bare = word.text.removeprefix("±").removeprefix("+-").removeprefix("+/-").lstrip()
-        jitter = read_duration(bare) if bare != word.text and bare[:1].isdigit() else None
+        jitter = parse_duration(bare) if bare != word.text and bare[:1].isdigit() else None
         if jitter is None or jitter > delay_us:
             raise invalid_word(word, "a jitter such as ±20ms (no larger than the delay)")
         jitter_us = jitter
@@ -317,11 +317,11 @@ def _parse_latency(line: Line) -> Latency:
 def _parse_random_link_fault(line: Line) -> RandomLinkFault:
     links = take_links(line)
     word = line.take("a percentage such as 20%")
-    chance = read_percent(word.text)
+    chance = parse_percent(word.text)
     if chance is None or chance <= 0:
-        fraction = read_number(word.text)
+        fraction = parse_number(word.text)
         if fraction is not None and 0 < fraction < 1:
-            raise invalid_word(word, f"a percentage such as 20% (write {write_percent(fraction)} or {word.text}%)")
+            raise invalid_word(word, f"a percentage such as 20% (write {format_percent(fraction)} or {word.text}%)")
         raise invalid_quantity(word, "a percentage between 0% and 100%, such as 20%", "%")
     return line.end_with(RandomLinkFault(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
 

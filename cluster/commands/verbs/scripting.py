@@ -8,7 +8,7 @@ import msgspec
 
 from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.line_reader import Line, parse_duration_word, starts_with_target, take_targets
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import (
@@ -30,7 +30,7 @@ _DURATION_WORDS = ("within", "in", "for")
 _STATE_SYNONYMS = {"convicted": "suspected", "dead": "down", "crashed": "down", "alive": "up", "running": "up"}
 
 
-class Every(BaseCommand, frozen=True, kw_only=True):
+class Repeat(BaseCommand, frozen=True, kw_only=True):
     """Runs `command` immediately, and again every `every_us`.
 
     Targets such as `leader` are resolved anew for each repetition. Repeating stops after `for_us`. If that is 0, it
@@ -42,8 +42,8 @@ class Every(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        duration = f" for {write_duration(self.for_us)}" if self.for_us else ""
-        return f"every {write_duration(self.every_us)}{duration} {self.command.canonical()}"
+        duration = f" for {format_exact_duration(self.for_us)}" if self.for_us else ""
+        return f"every {format_exact_duration(self.every_us)}{duration} {self.command.canonical()}"
 
     def target_expressions(self) -> tuple[Targets, ...]:
         return self.command.target_expressions()
@@ -69,7 +69,11 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        length = f"within {write_duration(self.within_us)}" if self.within_us else f"for {write_duration(self.for_us)}"
+        length = (
+            f"within {format_exact_duration(self.within_us)}"
+            if self.within_us
+            else f"for {format_exact_duration(self.for_us)}"
+        )
         return f"expect {self.condition_text} {length}"
 
     @property
@@ -91,7 +95,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
         return self.within_us or self.for_us
 
 
-def _parse_every(line: Line) -> Every:
+def _parse_every(line: Line) -> Repeat:
     """Parse `5s [for 1min] COMMAND`. An error in COMMAND reports its column within the whole line."""
     interval = line.take("an interval such as 5s")
     every_us = parse_duration_word(interval, "an interval such as 5s")
@@ -107,9 +111,9 @@ def _parse_every(line: Line) -> Every:
         raise ParseError(line.words[0].column, "'at' must come before 'every', as in 'at 3 every 5s pause any 1s'")
     column = line.words[0].column
     command = line.parse(" " * (column - 1) + line.text[column - 1 :])
-    if isinstance(command, Every):
+    if isinstance(command, Repeat):
         raise ParseError(column, "'every' cannot be nested")
-    return Every(every_us=every_us, command=command, for_us=for_us)
+    return Repeat(every_us=every_us, command=command, for_us=for_us)
 
 
 def _parse_expect(line: Line) -> Expect:

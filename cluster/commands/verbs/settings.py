@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS, require_parameter
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, require_parameter
 from cluster.commands.tuning import TuningChange, parse_change
 from cluster.commands.verb import (
     DANGER_REVERSIBLE,
@@ -76,7 +76,7 @@ VERBS = (
         usage="tune [FIELD VALUE …]",
         group="protocol",
         danger=DANGER_REVERSIBLE,
-        help=f"Tune all running nodes. Fields: {', '.join(TUNABLE_FIELDS)}.",
+        help=f"Tune all running nodes. Fields: {', '.join(TUNABLE_PARAMETERS)}.",
         example="tune threshold 12",
         undo="restore the previous values",
     ),

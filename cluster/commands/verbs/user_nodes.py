@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
-from cluster.commands.quantities import write_duration
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import (
@@ -129,7 +129,7 @@ class Delay(MessageCommand, frozen=True):
     delay_us: Micros = 0
 
     def canonical(self) -> str:
-        return self._format("delay", write_duration(self.delay_us))
+        return self._format("delay", format_exact_duration(self.delay_us))
 
 
 class Edit(MessageCommand, frozen=True):
@@ -265,7 +265,7 @@ def _declare_verb(verb: str, usage: str, help: str, example: str, **options: obj
 
 
 # Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
-OWN_VERBS = (
+USER_NODE_VERBS = (
     _declare_verb(
         "hold",
         "hold TYPE|* [from T] [to T] [times N] · hold off",
@@ -334,7 +334,7 @@ OWN_VERBS = (
 
 # This verb is in no table, because `dup` is also a link fault. The parser selects it if the only argument is a message
 # ID, or if there is no argument.
-DUPLICATE = _declare_verb(
+DUPLICATE_MESSAGE_VERB = _declare_verb(
     "dup",
     "dup [ID]",
     "Deliver a copy of a recent or held message.",

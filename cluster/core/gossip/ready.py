@@ -54,7 +54,7 @@ class RumourReceived(msgspec.Struct, frozen=True):
     key: str
     origin: NodeId
     version: int
-    teller: NodeId = msgspec.field(name="teller")
+    sender: NodeId = msgspec.field(name="teller")
     text: str
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from cluster.core.raft.descriptions import describe_vote
 from cluster.core.raft.messages import RequestVote, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import Outcome, vote_result
-from cluster.core.raft.ready import VoteDecided, VoteHeard
+from cluster.core.raft.ready import VoteDecided, VoteResponseReceived
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.replication import become_leader
 from cluster.core.raft.roles import RoleEvent
@@ -109,7 +109,9 @@ def on_vote_response(state: RaftState, voter: NodeId, message: RequestVoteRespon
     if message.granted and message.term != state.term + message.pre:
         return
     if voter != state.node:
-        state.ready.events.append(VoteHeard(voter, message.term, message.pre, message.granted, message.reason))
+        state.ready.events.append(
+            VoteResponseReceived(voter, message.term, message.pre, message.granted, message.reason)
+        )
     state.votes[voter] = message.granted
     count_votes(state, now)
 

@@ -37,9 +37,9 @@ from cluster.core.raft.progress import FollowerProgress
 from cluster.core.raft.ready import (
     ChangeMembership,
     Compact,
-    Froze,
     Persist,
     Persisted,
+    ProcessResumed,
     Propose,
     RaftInput,
     ReadIndex,
@@ -149,12 +149,12 @@ class Raft:
         """Return the time at which the next `Tick` is due."""
         return self.due_us
 
-    def check(self, wish: ChangeMembership | TransferLeadership) -> None:
+    def validate(self, request: ChangeMembership | TransferLeadership) -> None:
         """Validate a request without executing it.
 
         Raise `UsageError` if it is invalid, or `TemporarilyUnavailable` if a retry may succeed.
         """
-        check_request(self.state, wish)
+        check_request(self.state, request)
 
     # ---- read-only accessors -------------------------------------------------------------------------------------
 
@@ -236,7 +236,7 @@ class Raft:
         """Return the time since a quorum last responded, or -1 if this node is not the leader."""
         return now - self.state.quorum_contact_us(now) if self.state.role is Role.LEADER else -1
 
-    def election_in_us(self, now: Micros) -> Micros:
+    def time_until_election_us(self, now: Micros) -> Micros:
         """Return the time until the election timeout, or -1 on a leader."""
         due = self.state.election_due_us
         return -1 if self.state.role is Role.LEADER or due is None else max(0, due - now)
@@ -310,7 +310,7 @@ def _on_transfer(state: RaftState, input: TransferLeadership, now: Micros) -> No
         advance_transfer(state)
 
 
-def _on_pause(state: RaftState, input: Froze, now: Micros) -> None:
+def _on_pause(state: RaftState, input: ProcessResumed, now: Micros) -> None:
     """Restart the timers after this process was paused, because the pause is no evidence that peers have failed.
 
     A leader must confirm its leadership with a new heartbeat before it serves reads. On a follower, the period during
@@ -332,7 +332,7 @@ INPUT_HANDLERS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
     ReadIndex: _on_read_index,
     TransferLeadership: _on_transfer,
     ChangeMembership: on_change,
-    Froze: _on_pause,
+    ProcessResumed: _on_pause,
     Compact: on_compact,
 }
 
@@ -396,9 +396,9 @@ def _persist(state: RaftState, hard_state: HardState | None, now: Micros) -> Non
 
 def _with_snapshot(state: RaftState, persist: Persist) -> Persist:
     state.snapshot_token = persist.token
-    installed = state.ready.snapshot is not None
+    installed = state.ready.snapshot_to_restore is not None
     return msgspec.structs.replace(
-        persist, snapshot=state.unsaved_snapshot, installed=installed, keep_from=state.log.first_index
+        persist, snapshot=state.unsaved_snapshot, is_leader_snapshot=installed, keep_from=state.log.first_index
     )
 
 

@@ -75,10 +75,10 @@ class ChangeMembership(msgspec.Struct, frozen=True, gc=False):
 
     add: tuple[NodeId, ...] = ()
     remove: tuple[NodeId, ...] = ()
-    learn: tuple[NodeId, ...] = ()
+    add_learners: tuple[NodeId, ...] = ()
 
 
-class Froze(msgspec.Struct, frozen=True, gc=False):
+class ProcessResumed(msgspec.Struct, frozen=True, gc=False):
     """Reports that this process was paused for `gap_us`, so that timers restart instead of firing."""
 
     gap_us: Micros
@@ -91,7 +91,9 @@ class Compact(msgspec.Struct, frozen=True, gc=False):
     data: bytes
 
 
-RaftInput = Tick | Received | Persisted | Propose | ReadIndex | TransferLeadership | ChangeMembership | Froze | Compact
+RaftInput = (
+    Tick | Received | Persisted | Propose | ReadIndex | TransferLeadership | ChangeMembership | ProcessResumed | Compact
+)
 
 
 # ---- outputs ---------------------------------------------------------------------------------------------------------
@@ -111,12 +113,12 @@ class Persist(msgspec.Struct, frozen=True, gc=False):
     """
 
     token: int
-    hard: HardState | None
+    hard_state: HardState | None
     truncate_from: int | None
     first_index: int
     entries: tuple[Entry, ...]
     snapshot: Snapshot | None = None
-    installed: bool = False
+    is_leader_snapshot: bool = False
     keep_from: int = 0
     commit: int = 0
 
@@ -144,7 +146,7 @@ class RoleChanged(msgspec.Struct, frozen=True, gc=False):
     role: Role
     term: int
     leader: NodeId | None
-    why: str = msgspec.field(name="why")
+    cause_text: str = msgspec.field(name="why")
     cause: RoleReason | None = None
 
 
@@ -153,20 +155,20 @@ class VoteDecided(msgspec.Struct, frozen=True, gc=False):
 
     candidate: NodeId
     term: int
-    pre: bool = msgspec.field(name="pre")
+    is_pre_vote: bool = msgspec.field(name="pre")
     granted: bool
-    reason: str = msgspec.field(name="reason")
+    cause_text: str = msgspec.field(name="reason")
     cause: VoteReason | None = None
 
 
-class VoteHeard(msgspec.Struct, frozen=True, gc=False):
+class VoteResponseReceived(msgspec.Struct, frozen=True, gc=False):
     """A vote response that this candidate received."""
 
     voter: NodeId
     term: int
-    pre: bool = msgspec.field(name="pre")
+    is_pre_vote: bool = msgspec.field(name="pre")
     granted: bool
-    reason: str = msgspec.field(name="reason")
+    cause_text: str = msgspec.field(name="reason")
 
 
 class Truncated(msgspec.Struct, frozen=True, gc=False):
@@ -180,7 +182,7 @@ class Truncated(msgspec.Struct, frozen=True, gc=False):
 class StorageStalled(msgspec.Struct, frozen=True, gc=False):
     """The leader is stepping down because a disk write has been pending for `pending_for_us`."""
 
-    since_us: Micros = msgspec.field(name="since_us")
+    pending_for_us: Micros = msgspec.field(name="since_us")
 
 
 class SnapshotTaken(msgspec.Struct, frozen=True, gc=False):
@@ -213,7 +215,7 @@ class MembershipChanged(msgspec.Struct, frozen=True, gc=False):
 RaftEvent = (
     RoleChanged
     | VoteDecided
-    | VoteHeard
+    | VoteResponseReceived
     | Truncated
     | StorageStalled
     | SnapshotTaken
@@ -227,7 +229,7 @@ class Ready(msgspec.Struct, gc=False):
 
     persist: Persist | None = None
     sends: list[tuple[NodeId, RaftMessage]] = msgspec.field(default_factory=list)
-    snapshot: Snapshot | None = None  # received from the leader
+    snapshot_to_restore: Snapshot | None = None  # received from the leader
     committed_first: int = 0  # the index of `committed[0]`
     committed: Sequence[Entry] = ()
     leader_commit: int = 0  # the new commit index, if this node advanced it as the leader

@@ -76,10 +76,10 @@ def target_membership(config: Membership, change: ChangeMembership) -> tuple[set
     catching_up = {*config.goal} - {*config.voters}
     voters = {*config.goal} or {*config.voters}
     # Removing a node that is still catching up cancels its addition.
-    if catching_up & {*change.remove, *change.learn}:
+    if catching_up & {*change.remove, *change.add_learners}:
         voters |= {*config.voters}  # the replacement is cancelled, so keep the voters that were going to leave
-    voters = (voters | {*change.add}) - {*change.learn, *change.remove}
-    learners = (({*config.learners} - catching_up) | {*change.learn}) - {*change.remove, *change.add}
+    voters = (voters | {*change.add}) - {*change.add_learners, *change.remove}
+    learners = (({*config.learners} - catching_up) | {*change.add_learners}) - {*change.remove, *change.add}
     return voters, learners
 
 
@@ -122,7 +122,7 @@ def _first_configuration(state: RaftState, change: ChangeMembership) -> Membersh
     if all(node in config.voters or _is_caught_up(state, node) for node in voters):
         return next_configuration(config, voters, learners)
     # A replaced voter leaves when its replacement is promoted. A plain removal takes effect without waiting.
-    leaving = set() if change.add else {*change.remove, *change.learn}
+    leaving = set() if change.add else {*change.remove, *change.add_learners}
     return next_configuration(config, {*config.voters} - leaving or config.voters, learners, voters)
 
 

@@ -79,6 +79,6 @@ def _install_snapshot(state: RaftState, leader: NodeId, message: InstallSnapshot
     state.incoming = None
     state.truncated_from = None
     state.unsaved_from = None
-    state.snapshot = state.unsaved_snapshot = state.ready.snapshot = snapshot
+    state.snapshot = state.unsaved_snapshot = state.ready.snapshot_to_restore = snapshot
     state.commit = state.applied = index
     state.ready.events.append(SnapshotInstalled(index, term, len(data), leader))

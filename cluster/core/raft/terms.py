@@ -23,7 +23,7 @@ from cluster.core.raft.messages import (
     RequestVote,
     RequestVoteResponse,
 )
-from cluster.core.raft.ready import VoteDecided, VoteHeard
+from cluster.core.raft.ready import VoteDecided, VoteResponseReceived
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.raft.state import RaftState
@@ -66,7 +66,7 @@ def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage)
         and state.role in (Role.PRECANDIDATE, Role.CANDIDATE)
     ):
         # A lease rejection from a voter with a lower term looks like a delayed response. Report it but do not count it.
-        state.ready.events.append(VoteHeard(sender, message.term, message.pre, False, message.reason))
+        state.ready.events.append(VoteResponseReceived(sender, message.term, message.pre, False, message.reason))
 
 
 def find_blocking_lease(state: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:

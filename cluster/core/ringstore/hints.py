@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections import deque
 
 from cluster.core.ringstore.cells import Cell
+from cluster.core.ringstore.effects import Hint
 from cluster.core.ringstore.messages import Mutate
 from cluster.core.ringstore.node_state import NodeState
-from cluster.core.ringstore.ready import Hint
 from cluster.core.types import MS, NodeId
 
 HINTS_PER_REPLICA_MAX = 10_000

@@ -21,6 +21,18 @@ from typing import Any
 from cluster.core.policy import RingstorePolicy
 from cluster.core.ringstore.cells import Row
 from cluster.core.ringstore.consistency import LEVELS
+from cluster.core.ringstore.effects import (
+    Hint,
+    MessageReceived,
+    Persisted,
+    RangesStreamed,
+    RequestReceived,
+    RingUpdate,
+    StoreEffect,
+    StoreInput,
+    SuspicionsChanged,
+    Tick,
+)
 from cluster.core.ringstore.hints import HintedHandoff
 from cluster.core.ringstore.messages import (
     Applied,
@@ -45,18 +57,6 @@ from cluster.core.ringstore.messages import (
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.read_coordinator import NOT_A_MEMBER_ERROR, ReadCoordinator, build_fetch_response
-from cluster.core.ringstore.ready import (
-    Hint,
-    MessageReceived,
-    Persisted,
-    RangesStreamed,
-    RequestReceived,
-    RingUpdate,
-    StoreEffect,
-    StoreInput,
-    SuspicionsChanged,
-    Tick,
-)
 from cluster.core.ringstore.repair import AntiEntropy
 from cluster.core.ringstore.ring import Ring
 from cluster.core.ringstore.sampling import InconsistencySampler
@@ -158,15 +158,15 @@ class RingStore:
     def _on_client_request(self, input: RequestReceived) -> None:
         request = input.request
         if isinstance(request, RingRequest):
-            self._state.reply(input.token, Reply("ok", ring=dict(self._state.placement.ring)))
+            self._state.reply(input.client_request_id, Reply("ok", ring=dict(self._state.placement.ring)))
         elif reason := _validation_error(request):
-            self._state.reply(input.token, Reply("fail", reason))
+            self._state.reply(input.client_request_id, Reply("fail", reason))
         elif not self._topology.is_serving:
-            self._state.reply(input.token, Reply("fail", NOT_A_MEMBER_ERROR))
+            self._state.reply(input.client_request_id, Reply("fail", NOT_A_MEMBER_ERROR))
         elif isinstance(request, Write):
-            self._writes.begin(input.token, request)
+            self._writes.begin(input.client_request_id, request)
         else:
-            self._reads.begin(input.token, request)
+            self._reads.begin(input.client_request_id, request)
 
     def _on_message(self, input: MessageReceived) -> None:
         """Dispatch a peer's message. Requests from a removed node are rejected, but its responses are accepted."""
@@ -178,7 +178,7 @@ class RingStore:
         _MESSAGE_HANDLERS[type(input.message)](self, input.sender, input.message)
 
     def _on_persisted(self, input: Persisted) -> None:
-        self._state.on_persisted(input.token)
+        self._state.on_persisted(input.write_id)
 
     def _on_suspicions(self, input: SuspicionsChanged) -> None:
         state = self._state

@@ -14,7 +14,7 @@ from typing import Literal
 import msgspec
 
 from cluster.core.ringstore.cells import Cell
-from cluster.core.ringstore.ring import Member
+from cluster.core.ringstore.ring import RingEntry
 from cluster.core.types import NodeId
 
 MutationSource = Literal["write", "hint", "repair"]
@@ -104,7 +104,7 @@ class Rejected(msgspec.Struct, frozen=True, array_like=True, tag="x"):
     """Rejects request `id` because the requester was removed from the ring. `member` is the requester's entry."""
 
     id: int
-    member: Member
+    member: RingEntry
 
 
 class ShadowRequest(msgspec.Struct, frozen=True, array_like=True, tag="h"):
@@ -115,7 +115,7 @@ class ShadowResponse(msgspec.Struct, frozen=True, array_like=True, tag="H"):
     """The response to `ShadowRequest`. `ring` is empty if the responder is still starting too."""
 
     is_serving: bool
-    ring: dict[NodeId, Member] = {}
+    ring: dict[NodeId, RingEntry] = {}
 
 
 class RingRequest(msgspec.Struct, frozen=True, array_like=True, tag="G"):
@@ -154,8 +154,8 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
     key: str
     values: dict[str, str | None]
     level: str
-    stamp: int = 0
-    over: dict[str, int] = {}
+    timestamp: int = 0
+    read_timestamps: dict[str, int] = {}
 
 
 class Read(msgspec.Struct, frozen=True, array_like=True, tag="R"):
@@ -185,4 +185,4 @@ class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):
     stamp: int = 0
     cells: dict[str, Cell] = {}
     nodes: tuple[NodeId, ...] = ()
-    ring: dict[NodeId, Member] = {}
+    ring: dict[NodeId, RingEntry] = {}

@@ -15,10 +15,10 @@ from typing import Any
 
 from cluster.core.policy import RingstorePolicy
 from cluster.core.ringstore.cells import Cell
+from cluster.core.ringstore.effects import Hint, Persist, Send, SendReply, StoreEffect, Trace
 from cluster.core.ringstore.messages import Message, Reply
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.ready import Hint, Persist, Send, SendReply, StoreEffect, Trace
-from cluster.core.ringstore.ring import Member, MemberStatus, Ring, merge_ring
+from cluster.core.ringstore.ring import MemberStatus, Ring, RingEntry, merge_ring
 from cluster.core.ringstore.rows import Rows
 from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import Micros, NodeId, Rng
@@ -97,7 +97,7 @@ class NodeState:
         """Emit a diagnostic event, as a `Trace` effect."""
         self.effects.append(Trace(event, fields))
 
-    def update_ring(self, entries: Iterable[tuple[NodeId, Member]]) -> bool:
+    def update_ring(self, entries: Iterable[tuple[NodeId, RingEntry]]) -> bool:
         """Merge `entries` into the ring, persist any change, and return whether the ring changed."""
         before = self.placement.ring
         ring = merge_ring(self.placement.ring, entries)
@@ -120,14 +120,14 @@ class NodeState:
         purged_tombstones: tuple[tuple[str, str, int], ...] = (),
         removed: tuple[tuple[NodeId, int], ...] = (),
         wipe: bool = False,
-        ring: tuple[tuple[NodeId, Member], ...] = (),
+        ring: tuple[tuple[NodeId, RingEntry], ...] = (),
     ) -> None:
         """Request an atomic disk write, and call `callback` once it is durable.
 
         The keyword arguments say what to write. They are the fields of the `Persist` effect, and are documented there.
         """
         write = Persist(self.next_id(), rows, hints, deleted_hints, purged_tombstones, removed, wipe, ring)
-        self._persisting[write.token] = (write, callback)
+        self._persisting[write.write_id] = (write, callback)
         self.effects.append(write)
 
     def on_persisted(self, write_id: int) -> None:

@@ -18,13 +18,13 @@ from functools import lru_cache
 
 import msgspec
 
-from cluster.core.ringstore.ring import Member, MemberStatus, Ring
+from cluster.core.ringstore.ring import MemberStatus, Ring, RingEntry
 from cluster.core.types import NodeId
 
 # The statuses of nodes that serve reads, and of nodes that are still joining. STREAMED is in both: such a node has
 # copied its rows and serves reads, but the previous owners of its ranges still receive writes.
-_READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
-_JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)
+_READ_STATUSES = (MemberStatus.STREAMED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
+_JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.STREAMED)
 # The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.
 ANYWHERE = ""
 
@@ -99,7 +99,7 @@ class Placement:
 class _RingWalk:
     """Selects replicas by walking the tokens of a fixed set of members."""
 
-    def __init__(self, members: Iterable[tuple[NodeId, Member]]) -> None:
+    def __init__(self, members: Iterable[tuple[NodeId, RingEntry]]) -> None:
         self._ring = dict(members)
         self._tokens = sorted((token, node) for node, member in self._ring.items() for token in member.tokens)
 
@@ -118,5 +118,5 @@ class _RingWalk:
         return [*one_per_rack, *(node for node in candidates if node not in one_per_rack)][:factor]
 
 
-def _rack(member: Member) -> str:
+def _rack(member: RingEntry) -> str:
     return f"{member.dc}/{member.rack}"

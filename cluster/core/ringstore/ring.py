@@ -24,14 +24,14 @@ class MemberStatus(IntEnum):
     JOINING = 1  # receives writes as a pending replica, but serves no reads
     # Has streamed its ranges and serves reads. The replica that it displaces still receives writes, because
     # a coordinator with a stale ring may read from that replica.
-    FILLED = 2
+    STREAMED = 2
     NORMAL = 3
     LEAVING = 4  # still owns its ranges, while its successors already receive writes
     REMOVING = 5  # is being removed by another node; still owns its ranges, but is treated as down
     LEFT = 6
 
 
-class Member(msgspec.Struct, frozen=True, array_like=True):
+class RingEntry(msgspec.Struct, frozen=True, array_like=True):
     """One node's status, location and tokens. A removed node rejoins with the next `epoch`."""
 
     epoch: int
@@ -40,14 +40,14 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     rack: str = "r1"
     tokens: tuple[int, ...] = ()
 
-    def with_status(self, status: MemberStatus) -> Member:
-        return Member(self.epoch, status, self.dc, self.rack, self.tokens)
+    def with_status(self, status: MemberStatus) -> RingEntry:
+        return RingEntry(self.epoch, status, self.dc, self.rack, self.tokens)
 
 
-Ring = Mapping[NodeId, Member]
+Ring = Mapping[NodeId, RingEntry]
 
 
-def newer_entry(current: Member | None, update: Member) -> Member:
+def newer_entry(current: RingEntry | None, update: RingEntry) -> RingEntry:
     """Return the newer of two entries for a node. If the newer has no tokens, keep the known location and tokens."""
     if current is None:
         return update
@@ -58,7 +58,7 @@ def newer_entry(current: Member | None, update: Member) -> Member:
     )
 
 
-def merge_ring(ring: Ring, updates: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
+def merge_ring(ring: Ring, updates: Iterable[tuple[NodeId, RingEntry]]) -> dict[NodeId, RingEntry]:
     """Return a copy of `ring` with the entries in `updates` merged in."""
     merged = dict(ring)
     for node, entry in updates:
@@ -66,8 +66,11 @@ def merge_ring(ring: Ring, updates: Iterable[tuple[NodeId, Member]]) -> dict[Nod
     return merged
 
 
-def even_tokens(nodes: Iterable[NodeId], each: int = 1) -> dict[NodeId, tuple[int, ...]]:
+def even_tokens(nodes: Iterable[NodeId], tokens_per_node: int = 1) -> dict[NodeId, tuple[int, ...]]:
     """Assign evenly spaced tokens to the nodes, round-robin, so that the ring follows the order of `nodes`."""
     names = tuple(nodes)
-    step = 2**64 // max(1, len(names) * each)
-    return {node: tuple((number + lap * len(names)) * step for lap in range(each)) for number, node in enumerate(names)}
+    step = 2**64 // max(1, len(names) * tokens_per_node)
+    return {
+        node: tuple((number + lap * len(names)) * step for lap in range(tokens_per_node))
+        for number, node in enumerate(names)
+    }

@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cluster.core.policy import RingstorePolicy
+from cluster.core.ringstore.effects import SeedsUnreachable, Send, Trace
 from cluster.core.ringstore.messages import Message, ShadowRequest, ShadowResponse
-from cluster.core.ringstore.ready import SeedsUnreachable, Send, Trace
 from cluster.core.ringstore.ring import MemberStatus, Ring
 from cluster.core.types import MS, Micros, NodeId
 

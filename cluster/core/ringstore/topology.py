@@ -31,10 +31,10 @@ from collections.abc import Callable
 
 import msgspec
 
+from cluster.core.ringstore.effects import Publish
 from cluster.core.ringstore.messages import Rejected
 from cluster.core.ringstore.node_state import NodeState
-from cluster.core.ringstore.ready import Publish
-from cluster.core.ringstore.ring import Member, MemberStatus
+from cluster.core.ringstore.ring import MemberStatus, RingEntry
 from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.types import MS, Micros, NodeId
 
@@ -48,7 +48,7 @@ PROPAGATION_DELAY_US: Micros = 300 * MS
 RING_KEY = "ring"  # the publisher's own ring entry
 REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
 STREAMED_KEY = "got"  # "got/<node>": the publisher has streamed the ranges that it gains from that node's removal
-_CHANGING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.REMOVING)
+_CHANGING_STATUSES = (MemberStatus.JOINING, MemberStatus.STREAMED, MemberStatus.REMOVING)
 
 
 class Topology:
@@ -65,10 +65,10 @@ class Topology:
     @property
     def is_serving(self) -> bool:
         """Whether this node coordinates requests. False after its removal and while it is joining."""
-        return self._own_entry.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
+        return self._own_entry.standing in (MemberStatus.STREAMED, MemberStatus.NORMAL, MemberStatus.LEAVING)
 
     @property
-    def _own_entry(self) -> Member:
+    def _own_entry(self) -> RingEntry:
         return self._state.placement.ring[self._state.node]
 
     def start(self) -> None:
@@ -79,7 +79,7 @@ class Topology:
                 state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(entry)))
         if self._own_entry.standing is MemberStatus.JOINING:
             self._announce_joining(self._own_entry)
-        elif self._own_entry.standing is MemberStatus.FILLED:
+        elif self._own_entry.standing is MemberStatus.STREAMED:
             self._announce_streamed(self._own_entry)
         self.on_ring_changed()
 
@@ -127,7 +127,7 @@ class Topology:
         state.trace("removing", of=node, epoch=entry.epoch)
         state.persist(lambda: self._publish_removal(node, entry), removed=((node, entry.epoch),), ring=((node, entry),))
 
-    def _publish_removal(self, node: NodeId, entry: Member) -> None:
+    def _publish_removal(self, node: NodeId, entry: RingEntry) -> None:
         self._state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(entry)))
         self._state.update_ring(((node, entry),))
         self.on_ring_changed()
@@ -154,7 +154,7 @@ class Topology:
         def fetched(number: int) -> None:
             waiting.discard(number)
             if not waiting:
-                state.effects.append(Publish(f"{STREAMED_KEY}/{node}", Member(epoch, MemberStatus.REMOVING)))
+                state.effects.append(Publish(f"{STREAMED_KEY}/{node}", RingEntry(epoch, MemberStatus.REMOVING)))
                 self.record_ranges_streamed(state.node, node, epoch)
 
         for number in gained:
@@ -172,7 +172,9 @@ class Topology:
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
-        active = [peer for peer, entry in ring.items() if entry.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)]
+        active = [
+            peer for peer, entry in ring.items() if entry.standing in (MemberStatus.STREAMED, MemberStatus.NORMAL)
+        ]
         live = [peer for peer in active if state.alive(peer)]
         # Wait for every live node, and for every node that gains ranges even if it is suspected or down.
         pending = [peer for number in state.placement.ranges for peer in state.placement.replicas(number).pending]
@@ -192,14 +194,14 @@ class Topology:
             return None
         return Rejected(request_id, entry)
 
-    def on_rejected(self, entry: Member) -> None:
+    def on_rejected(self, entry: RingEntry) -> None:
         """Learn of this node's own removal from the ring entry that a peer sent with a rejection."""
         if entry.epoch == self._own_entry.epoch and entry.standing > self._own_entry.standing:
             self._state.update_ring(((self._state.node, entry),))
             self._state.trace("removed", epoch=entry.epoch)
             self.on_ring_changed()
 
-    def _rejoin(self, entry: Member) -> None:
+    def _rejoin(self, entry: RingEntry) -> None:
         """Wipe the data and rejoin in the next epoch. The wipe is persisted first, so a crash cannot keep old rows."""
         state = self._state
         joining = msgspec.structs.replace(entry, epoch=entry.epoch + 1).with_status(MemberStatus.JOINING)
@@ -210,12 +212,12 @@ class Topology:
         state.update_ring(((state.node, joining),))
         state.persist(lambda: self._announce_joining(joining))
 
-    def _announce_joining(self, entry: Member) -> None:
+    def _announce_joining(self, entry: RingEntry) -> None:
         state = self._state
         state.effects.append(Publish(RING_KEY, entry))
         state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, entry)
 
-    def _stream_pending_ranges(self, entry: Member) -> None:
+    def _stream_pending_ranges(self, entry: RingEntry) -> None:
         """Stream the ranges that this node gains by joining, then become STREAMED."""
         state = self._state
         ring = state.placement.ring
@@ -231,21 +233,21 @@ class Topology:
             if not waiting and state.placement.ring != ring:
                 state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, entry)
             elif not waiting:
-                streamed = entry.with_status(MemberStatus.FILLED)
+                streamed = entry.with_status(MemberStatus.STREAMED)
                 state.update_ring(((state.node, streamed),))
                 state.persist(lambda: self._announce_streamed(streamed))
 
         for number in sorted(waiting):
             self._streams.fetch(number, lambda number=number: fetched(number))  # type: ignore[misc]
 
-    def _announce_streamed(self, entry: Member) -> None:
+    def _announce_streamed(self, entry: RingEntry) -> None:
         """Announce that this node has streamed its ranges and serves reads."""
         state = self._state
         state.effects.append(Publish(RING_KEY, entry))
         state.trace("joined", epoch=entry.epoch, rows=len(state.rows))
         state.call_later(PROPAGATION_DELAY_US, self._become_normal, entry)
 
-    def _become_normal(self, entry: Member) -> None:
+    def _become_normal(self, entry: RingEntry) -> None:
         """Complete the join. All coordinators read from this node, so the previous replicas need no more writes."""
         state = self._state
         if self._own_entry == entry:
@@ -254,6 +256,6 @@ class Topology:
             state.persist(lambda: state.effects.append(Publish(RING_KEY, normal)))
 
 
-def _without_tokens(entry: Member) -> Member:
+def _without_tokens(entry: RingEntry) -> RingEntry:
     """Drop the tokens and the location, which only the node that the entry describes may publish."""
-    return Member(entry.epoch, entry.standing)
+    return RingEntry(entry.epoch, entry.standing)

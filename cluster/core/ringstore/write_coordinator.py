@@ -69,8 +69,10 @@ class WriteCoordinator:
                 Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive"),
             )
             return
-        stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.timestamps.next(state.wall_us)
-        cells = {column: Cell(stamp, value, write.over.get(column, 0)) for column, value in write.values.items()}
+        stamp = (0 if state.policy.coordinator_stamps else write.timestamp) or state.timestamps.next(state.wall_us)
+        cells = {
+            column: Cell(stamp, value, write.read_timestamps.get(column, 0)) for column, value in write.values.items()
+        }
         request_id = state.next_id()
         self._pending_writes[request_id] = PendingWrite(client_request_id, write.key, cells, stamp, required, targets)
         for node in targets:

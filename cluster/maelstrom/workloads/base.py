@@ -9,7 +9,7 @@ import msgspec
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body, InvalidMessage, quote_value
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 
 class Operation(msgspec.Struct, gc=False):
@@ -52,7 +52,7 @@ class Workload:
     # Whether the final reads must succeed on every running node. If False, one node is enough.
     reads_every_node: ClassVar[bool] = False
 
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         self._options = options
         self._nodes = nodes
         self._rng = rng

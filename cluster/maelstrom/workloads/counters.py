@@ -9,14 +9,14 @@ from typing import Any, ClassVar
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 
 class GrowOnlyCounter(Workload):
     reads_every_node = True
     deltas: ClassVar[range] = range(5)
 
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._acknowledged_sum = 0
         self._indefinite = Counter[int]()  # the deltas of the adds that have neither succeeded nor failed

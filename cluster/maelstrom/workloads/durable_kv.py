@@ -17,8 +17,8 @@ from cluster.maelstrom.message import Body
 from cluster.maelstrom.outbox import Clock
 from cluster.maelstrom.workloads.base import Client, Operation, require_field
 from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
-from cluster.telemetry.history_line import SLOT_PREFIX
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
+from cluster.telemetry.specs import UserNodeOptions
 
 SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
 # An operation is a slot write with this probability, but there is at most one slot write per `_SLOT_INTERVAL_US`.
@@ -27,7 +27,7 @@ _SLOT_INTERVAL_US: Micros = 100 * MS
 
 
 class DurableKv(LinKv):
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng, clock: Clock) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng, clock: Clock) -> None:
         super().__init__(options, nodes, rng)
         self._clock = clock
         self._slots_written = 0
@@ -39,10 +39,10 @@ class DurableKv(LinKv):
             return super().next_operation(client)
         self._slot_due_us = self._clock.lab_us + _SLOT_INTERVAL_US
         self._slots_written += 1
-        return build_write(f"{SLOT_PREFIX}{self._slots_written}", self._slots_written)
+        return build_write(f"{SINGLE_WRITER_KEY_PREFIX}{self._slots_written}", self._slots_written)
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        if not operation.key.startswith(SLOT_PREFIX):
+        if not operation.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return super().complete(client, operation, response)
         if operation.is_read:
             return (require_field(response, "value"),)

@@ -13,7 +13,7 @@ from typing import Any
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 _DEFAULT_KEY_COUNT = 4
 _DEFAULT_WRITES_PER_KEY = 128
@@ -33,7 +33,7 @@ class _Consumer:
 class Kafka(Workload):
     """Generates a random mix of sends, polls, offset commits and queries for the committed offsets."""
 
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(
             options.key_count or _DEFAULT_KEY_COUNT, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng

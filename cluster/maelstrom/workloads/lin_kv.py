@@ -12,7 +12,7 @@ from typing import Any
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 _HOT_KEYS = 2
 _OPERATIONS_PER_KEY = 200
@@ -20,7 +20,7 @@ _INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
 
 
 class LinKv(Workload):
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(options.key_count or _HOT_KEYS, _OPERATIONS_PER_KEY, rng)
         self._last_value = 0

@@ -9,7 +9,7 @@ from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body, canonical_json
 from cluster.maelstrom.topology import build_topology
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 
 class GrowOnlySet(Workload):
@@ -18,7 +18,7 @@ class GrowOnlySet(Workload):
     element_field: ClassVar[str] = "element"
     read_field: ClassVar[str] = "value"
 
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._added = 0
         self._unconfirmed: set[int] = set()  # the added elements that were neither acknowledged nor read

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body, InvalidMessage, quote_value
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 _DEFAULT_KEY_COUNT = 10
 _DEFAULT_WRITES_PER_KEY = 16
@@ -25,7 +25,7 @@ class RwRegister(Workload):
 
     write_name: ClassVar[str] = "w"  # the `f` of a micro-operation that writes
 
-    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(
             options.key_count or _DEFAULT_KEY_COUNT, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng

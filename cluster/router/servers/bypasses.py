@@ -15,7 +15,7 @@ import psutil
 
 from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.outbox import Outbox
 from cluster.router.process_groups import find_members
 
@@ -102,4 +102,4 @@ class BypassDetector:
                     f"{self._names[target]}; list that port in proxied, and make {self._names[target]} advertise "
                     "its {PORT.proxy}"
                 )
-                self._outbox.report_problem(caller, f"bypass {target}", text, Severity.BYPASS)
+                self._outbox.report_problem(caller, f"bypass {target}", text, ProblemKind.BYPASS)

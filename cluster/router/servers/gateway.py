@@ -18,7 +18,7 @@ from functools import partial
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.maelstrom.clients import Clients
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.message import TYPE_CHARS_MAX, InvalidMessage, Message, build_line, decode_body, parse_line
 from cluster.maelstrom.outbox import Outbox
 from cluster.maelstrom.workloads.base import Workload
@@ -99,7 +99,7 @@ class Gateway:
             if self._clock.lab_us - started_us >= init_timeout_us:
                 del self._adapter_started_us[node]
                 text = f"did not acknowledge init within {init_timeout_us / SECOND:g} s; check that it flushes stdout"
-                self._report_adapter(node, text, Severity.ADAPTER_FATAL)
+                self._report_adapter(node, text, ProblemKind.ADAPTER_FATAL)
 
     def close(self) -> None:
         """Cancel all requests, and close the connections and the adapters' stdin."""
@@ -138,7 +138,7 @@ class Gateway:
             self._warn(request.dest, str(error))
 
     def _warn(self, node: NodeId, text: str) -> None:
-        self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", Severity.WARNING)
+        self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", ProblemKind.WARNING)
 
     # ---- adapters ---------------------------------------------------------------------------------------------------
 
@@ -165,6 +165,6 @@ class Gateway:
         self._adapter_started_us.pop(node, None)
         self._update_ready(node)
 
-    def _report_adapter(self, node: NodeId, text: str, severity: Severity = Severity.VIOLATION) -> None:
+    def _report_adapter(self, node: NodeId, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
         """Report a problem with the adapter of `node`."""
         self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.proxy.links import CLIENT, LinkCounters
-from cluster.telemetry.traffic import CLIENTS, LinkTraffic, TrafficCounted
+from cluster.telemetry.traffic import ALL_CLIENTS, LinkTraffic, TrafficCounted
 
 # Rates are recomputed at most this often, because over a shorter time they would be mostly noise. Samples can be closer
 # together than this: a change in a server's role triggers an extra one.
@@ -41,7 +41,7 @@ class LinkSampler:
             at_us=now_us,
             links=tuple(map(self._describe, links)),
             messages=sum(link.reads + link.connections for link in links),
-            server_messages=server_messages,
+            non_client_messages=server_messages,
             node_messages=server_messages,
             dropped=sum(link.blocked for link in links),
         )
@@ -60,8 +60,8 @@ class LinkSampler:
     def _describe(self, link: LinkCounters) -> LinkTraffic:
         rates = self._rates.get((link.source, link.target), _Rates())
         return LinkTraffic(
-            source=CLIENTS if link.source == CLIENT else link.source,
-            target=CLIENTS if link.target == CLIENT else link.target,
+            source=ALL_CLIENTS if link.source == CLIENT else link.source,
+            target=ALL_CLIENTS if link.target == CLIENT else link.target,
             sent=link.reads,
             sent_bytes=link.sent_bytes,
             dropped=link.blocked,

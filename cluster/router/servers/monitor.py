@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from cluster.core.types import SECOND
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.outbox import Outbox
 from cluster.router.servers import probes
 from cluster.router.servers.listeners import find_external_listener
@@ -19,7 +19,7 @@ from cluster.router.servers.live_clock import LiveClock
 from cluster.router.servers.roles import RoleTracker
 from cluster.servers.model import LOOPBACK, Probe, Server
 from cluster.telemetry.events import NodeReady
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 ROLE_INTERVAL_S: Final = 0.25
 _READY_INTERVAL_S = 0.05
@@ -32,7 +32,9 @@ class ServerMonitor:
     It sends readiness and problems to the supervisor through `outbox`, and passes each probed role to `roles`.
     """
 
-    def __init__(self, server: Server, options: OwnSpec, clock: LiveClock, outbox: Outbox, roles: RoleTracker) -> None:
+    def __init__(
+        self, server: Server, options: UserNodeOptions, clock: LiveClock, outbox: Outbox, roles: RoleTracker
+    ) -> None:
         self._server = server
         self._options = options
         self._clock = clock
@@ -66,7 +68,7 @@ class ServerMonitor:
         self._clock.update()
         if address:
             text = f"{self._server.name} listens on {address}; bind to {LOOPBACK} or pass --allow-external"
-            self._outbox.report_problem(self._server.node, "listener", text, Severity.MISCONFIGURED)
+            self._outbox.report_problem(self._server.node, "listener", text, ProblemKind.MISCONFIGURED)
         return not address
 
     def describe_last_role_probe(self) -> str:
@@ -88,7 +90,7 @@ class ServerMonitor:
             if self._clock.lab_us >= deadline_us:
                 deadline_us = float("inf")
                 text = f"{self._server.name} not ready after {timeout_us / SECOND:g} s: {reason}"
-                severity = Severity.WARNING if self._has_been_ready else Severity.FATAL
+                severity = ProblemKind.WARNING if self._has_been_ready else ProblemKind.FATAL
                 self._outbox.report_problem(self._server.node, "ready", text, severity)
             await asyncio.sleep(_READY_INTERVAL_S)
 

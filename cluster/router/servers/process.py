@@ -36,7 +36,7 @@ import psutil
 from msgspec.structs import replace
 
 from cluster.commands import model
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros, NodeId
@@ -124,7 +124,7 @@ class ServerRouter:
         self._usage = UsageMeter()
         self._workload = ServerWorkload(spec, self._roles, clock, outbox, tasks, self._create_rng, self._wakeup.set)
         self._monitors = {
-            server.node: ServerMonitor(server, spec.own, clock, outbox, self._roles) for server in spec.servers
+            server.node: ServerMonitor(server, spec.options, clock, outbox, self._roles) for server in spec.servers
         }
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         log_dir = Path(spec.log_dir)
@@ -233,13 +233,13 @@ class ServerRouter:
                 self._clock.set_frozen(is_frozen)
             case control.SetPaused(nodes=nodes):
                 self._workload.paused = set(nodes)
-            case control.RunCommand(request=request_id, text=text):
-                self._run_command(request_id, parse(text, OWN_LAB))
-            case control.DrainOutput(request=request_id, node=process):
+            case control.RunCommand(request_id=request_id, text=text):
+                self._run_command(request_id, parse(text, USER_NODE_LAB))
+            case control.DrainOutput(request_id=request_id, node=process):
                 self._forget_process(process)
                 self._report_output()
                 self._outbox.send(control.Response(request_id))
-            case control.AwaitCluster(request=request_id):
+            case control.AwaitCluster(request_id=request_id):
                 self._tasks.create_task(self._await_cluster(request_id))
 
     def _run_command(self, request_id: int, command: model.Command) -> None:
@@ -254,7 +254,7 @@ class ServerRouter:
 
         Wait for the workload's clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
         """
-        deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.own.init_timeout_us)
+        deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.options.init_timeout_us)
         has_roles = any(server.role for server in self._spec.servers)
         while True:
             await asyncio.sleep(_TICK_US / SECOND)
@@ -267,7 +267,7 @@ class ServerRouter:
                 "no server reports that it is the leader; check the role probe in the server file. "
                 f"{self._names[probed]}: {self._monitors[probed].describe_last_role_probe()}"
             )
-            self._outbox.report_problem("", "no leader", text, control.Severity.WARNING)
+            self._outbox.report_problem("", "no leader", text, control.ProblemKind.WARNING)
         for node, pid in list(self._pids.items()):  # a server may open more ports after it has become ready
             await self._monitors[node].check_listeners(pid)
         self._report_traffic()
@@ -332,7 +332,7 @@ class ServerRouter:
         self._report_output()
         for refusal, text in _REFUSAL_TEXTS.items():
             if self._proxy.refusals.pop(refusal, 0):
-                self._outbox.report_problem("", refusal, text, control.Severity.WARNING)
+                self._outbox.report_problem("", refusal, text, control.ProblemKind.WARNING)
         self._outbox.flush_problems()
         if self._finish_request_id is not None and self._workload.is_finished and not self._bypasses.is_busy:
             self._report_traffic()

@@ -53,7 +53,7 @@ class ServerWorkload:
         create_rng: Callable[[str], Rng],
         on_response: Callable[[], None],
     ) -> None:
-        self._options = options = spec.own
+        self._options = options = spec.options
         self._roles = roles
         self._clock = clock
         self._outbox = outbox

@@ -41,7 +41,7 @@ def set_process_mark(mark: int) -> None:
             os.set_inheritable(endpoint.detach(), True)
 
 
-def mark_environment() -> dict[str, str]:
+def inherited_mark_variables() -> dict[str, str]:
     """Return the variables that a marked process must keep when it executes a program with a new environment."""
     return {_MARK_VARIABLE: os.environ[_MARK_VARIABLE]} if _MARK_VARIABLE in os.environ else {}
 

@@ -20,17 +20,17 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
-from cluster.maelstrom.control import Problem, Severity
+from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
 from cluster.supervisor.own.partition_tracker import NEMESIS, PartitionTracker
-from cluster.telemetry.control import History
+from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import RunChecked, TrafficCounted
 from cluster.telemetry.violations import ViolationDetail
 
@@ -41,7 +41,11 @@ ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observ
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
-_CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
+_CHECK_BY_SEVERITY = {
+    ProblemKind.VIOLATION: PROTOCOL,
+    ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
+    ProblemKind.CRASH: NO_CRASHES,
+}
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
 _LATENCIES_MAX = 2_000_000
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
@@ -49,11 +53,11 @@ _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a vi
 _OVERLOAD_RATIO = 0.1
 
 
-class OwnCheckers(Checkers):
+class UserNodeCheckers(Checkers):
     """The checks of a lab of user-supplied nodes."""
 
     def __init__(
-        self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+        self, options: UserNodeOptions, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
     ) -> None:
         super().__init__(publish, record_line, clock)
         self._options = options
@@ -72,7 +76,7 @@ class OwnCheckers(Checkers):
         self._healthy_timeouts = 0
         self._has_nemesis_acted = False
 
-    def add_history(self, history: History, now: Micros) -> None:
+    def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.
         for line in history.lines:
             self._record_line(line)
@@ -116,9 +120,9 @@ class OwnCheckers(Checkers):
         suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
         text = problem.text.removeprefix(f"{problem.node}: ")
         self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
-        if problem.severity is Severity.UNSUPPORTED:
+        if problem.kind is ProblemKind.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
-        elif check := _CHECK_BY_SEVERITY.get(problem.severity):
+        elif check := _CHECK_BY_SEVERITY.get(problem.kind):
             first, count = self._violations.get(check, (problem, 0))
             self._violations[check] = (first, count + 1 + problem.suppressed)
             self._emit_problem_statuses(now_us())
@@ -166,7 +170,7 @@ class OwnCheckers(Checkers):
         self._publish(
             RunChecked(
                 now,
-                vacuous=self._explain_vacuity(result.vacuous_reason),
+                vacuous_reason=self._explain_vacuity(result.vacuous_reason),
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=self._build_notes(result),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
@@ -222,7 +226,7 @@ class OwnCheckers(Checkers):
     def _compute_metrics(self) -> dict[str, float]:
         metrics = {}
         if invoked := self.stats.counts["invoke"]:
-            metrics["server_messages_per_op"] = round(self._traffic.server_messages / invoked, 2)
+            metrics["server_messages_per_op"] = round(self._traffic.non_client_messages / invoked, 2)
         if latencies := sorted(self._all_latencies_us):
             for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):
                 metrics[f"latency_{name}_ms"] = quantile(latencies, fraction) / MS

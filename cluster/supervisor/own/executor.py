@@ -16,21 +16,21 @@ from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
-from cluster.supervisor.own.lab import OwnLab
+from cluster.supervisor.own.lab import UserNodeLab
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
-from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING, Intervened
+from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
 
 _BUILT_IN_CONDITIONS = ("suspected", "voter")  # the `expect` conditions that only the built-in nodes support
 _DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
 
 
-class OwnExecutor(CommandExecutor):
+class UserNodeExecutor(CommandExecutor):
     """Adds the commands for user-supplied nodes, and rejects those that the run cannot execute."""
 
-    _lab: OwnLab
+    _lab: UserNodeLab
 
-    def __init__(self, lab: OwnLab) -> None:
+    def __init__(self, lab: UserNodeLab) -> None:
         super().__init__(lab)
         self._step_lock = asyncio.Lock()
 
@@ -58,11 +58,11 @@ class OwnExecutor(CommandExecutor):
     def _check_phase(self, command: BaseCommand) -> None:
         """Raise `UsageError` if the run's phase (such as starting, running or finished) does not allow `command`."""
         phase = self._lab.phase
-        if phase == RUNNING or isinstance(command, model.Keep):
+        if phase == PHASE_RUNNING or isinstance(command, model.Keep):
             return
-        if phase == FINISHED and isinstance(command, model.Get | user_nodes.Send):
+        if phase == PHASE_FINISHED and isinstance(command, model.Get | user_nodes.Send):
             return
-        if phase not in (FINISHING, FINISHED):
+        if phase not in (PHASE_FINISHING, PHASE_FINISHED):
             raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
         if isinstance(command, user_nodes.Finish):
             raise AlreadySatisfied("the run has already finished")
@@ -97,9 +97,9 @@ class OwnExecutor(CommandExecutor):
         response = await pending
         if not response.is_ok:
             raise UsageError(response.text)
-        if not isinstance(command, user_nodes.Break | user_nodes.ClearRules) and self._lab.phase != FINISHED:
+        if not isinstance(command, user_nodes.Break | user_nodes.ClearRules) and self._lab.phase != PHASE_FINISHED:
             text = response.text if isinstance(command, user_nodes.MessageCommand) else command.canonical()
-            self._lab.event_hub.emit(Intervened(now_us(), text[:300], issuer))
+            self._lab.event_hub.emit(MessagesManipulated(now_us(), text[:300], issuer))
         return response.text
 
     async def _step(self) -> str:
@@ -109,16 +109,16 @@ class OwnExecutor(CommandExecutor):
         """
         lab = self._lab
         async with self._step_lock:
-            if not lab.leases.frozen:
+            if not lab.fault_table.frozen:
                 raise UsageError("the lab is running: use 'freeze' or 'break on TYPE' first")
             delivery = await self._send_to_router(user_nodes.Step())
             if not delivery.is_ok:
                 raise UsageError(delivery.text)
             node = delivery.value
-            if node not in lab.members.nodes or lab.leases.is_paused(node):
+            if node not in lab.launcher.nodes or lab.fault_table.is_paused(node):
                 return delivery.text
             lab.fleet.set_paused(node, False, "step")
             quiescence = await lab.router.request(partial(AwaitQuiescence, node=node))
-            if not lab.ending:
-                lab.faults.reconcile(reason="freeze")
+            if not lab.is_shutting_down:
+                lab.injector.reconcile(reason="freeze")
             return delivery.text if quiescence.is_ok else f"{delivery.text}; {node} was still busy after 1 s"

@@ -19,7 +19,7 @@ from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
@@ -44,7 +44,7 @@ class HistoryCheck(Protocol):
         ...
 
 
-def create_history_check(options: OwnSpec) -> HistoryCheck:
+def create_history_check(options: UserNodeOptions) -> HistoryCheck:
     return (
         RegisterCheck(options.key_count)
         if options.workload in ("lin-kv", "")  # without a workload, the check receives no lines

@@ -25,17 +25,17 @@ from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.members import LabLocation
-from cluster.supervisor.own.checkers import OwnCheckers
+from cluster.supervisor.launcher import LabResources
+from cluster.supervisor.own.checkers import UserNodeCheckers
 from cluster.supervisor.own.crash_logs import find_error
-from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.supervisor.own.launcher import ROUTER, UserNodeLauncher
 from cluster.supervisor.own.partition_tracker import NEMESIS
 from cluster.supervisor.own.router_link import RouterLink
 from cluster.supervisor.repetition import ExecuteCommand
 from cluster.supervisor.workload import Workload
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.control import History, SetPlan, SetRate
+from cluster.telemetry.control import HistoryBatch, SetFaultPlan, SetRate
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.roster import find_running_leader
@@ -61,7 +61,7 @@ class RouterWorkload(Workload):
         return
 
 
-class OwnLab(Lab):
+class UserNodeLab(Lab):
     """A lab whose nodes run the user's program, and exchange their messages through the router.
 
     Args:
@@ -69,16 +69,16 @@ class OwnLab(Lab):
         request_shutdown: Requests the shutdown of the lab, with a reason.
     """
 
-    checkers: OwnCheckers
-    members: OwnMembers
+    checkers: UserNodeCheckers
+    launcher: UserNodeLauncher
     workload: RouterWorkload
-    members_type = OwnMembers
+    launcher_type = UserNodeLauncher
     workload_type = RouterWorkload
 
     def __init__(
         self,
         spec: LabSpec,
-        resources: LabLocation,
+        resources: LabResources,
         event_hub: EventHub,
         children: ProcessOwner,
         tasks: asyncio.TaskGroup,
@@ -86,8 +86,8 @@ class OwnLab(Lab):
         record_event: Callable[[e.Event], None],
         request_shutdown: Callable[[str], None],
     ) -> None:
-        assert spec.own is not None, "this class is only for user-supplied nodes"
-        self.options = spec.own
+        assert spec.user_nodes is not None, "this class is only for user-supplied nodes"
+        self.options = spec.user_nodes
         super().__init__(spec, resources, event_hub, children, tasks, record_history)
         self._record_event = record_event
         self._end = request_shutdown
@@ -98,8 +98,8 @@ class OwnLab(Lab):
         self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
         self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
 
-    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> OwnCheckers:
-        return OwnCheckers(self.options, self.event_hub.emit, record_history, self.clock)
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> UserNodeCheckers:
+        return UserNodeCheckers(self.options, self.event_hub.emit, record_history, self.clock)
 
     def _build_opened_event(self) -> e.LabOpened:
         program = shlex.join(argument.decode(errors="replace") for argument in self.options.command)
@@ -107,11 +107,11 @@ class OwnLab(Lab):
             super()._build_opened_event(),
             profile="",
             tuning=None,
-            kind=traffic.OWN,
+            kind=traffic.KIND_USER_NODES,
             workload=self.options.workload,
             consistency=self.options.consistency,
             program=program[:LINE_CHARS_MAX],
-            log_dir=os.fspath(self.members.log_dir),
+            log_dir=os.fspath(self.launcher.log_dir),
         )
 
     @property
@@ -124,8 +124,8 @@ class OwnLab(Lab):
 
     def _fail(self, reason: str, *, is_usage_error: bool = False) -> None:
         """Abort the run with the error `reason`, and shut down the lab even if the user asked to keep it (`--keep`)."""
-        if self.phase != traffic.FAILED and not self.ending:
-            self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.FAILED, reason, is_usage_error))
+        if self.phase != traffic.PHASE_FAILED and not self.is_shutting_down:
+            self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.PHASE_FAILED, reason, is_usage_error))
             self._cancel_schedules()
             self.tasks.create_task(self._shut_down_after_failure())
 
@@ -137,26 +137,26 @@ class OwnLab(Lab):
 
     def start(self, execute: ExecuteCommand) -> None:
         """Start the run. The nemesis injects its faults through `execute`."""
-        self.announce()
+        self.emit_initial_state()
         self.tasks.create_task(self._start(execute))
 
     async def _start(self, execute: ExecuteCommand) -> None:
-        await self.router.listen(self.members.router_socket)
+        await self.router.listen(self.launcher.router_socket)
         self.fleet.set_running(ROUTER, True, "started")
         await self.router.wait_until_connected()
         await self._start_nodes()
-        if self.phase != traffic.STARTING:
+        if self.phase != traffic.PHASE_STARTING:
             return
-        self._enter_phase(traffic.RUNNING)
+        self._enter_phase(traffic.PHASE_RUNNING)
         self.workload.set_rate(self.workload.rate)
-        if self.options.for_us:
-            self._schedules.append(self.tasks.create_task(self._finish_after_delay(self.options.for_us)))
+        if self.options.duration_us:
+            self._schedules.append(self.tasks.create_task(self._finish_after_delay(self.options.duration_us)))
         if self.options.nemesis:
             self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
 
     async def _start_nodes(self) -> None:
-        for node in self.members.nodes:
-            self.members.start_node(node, "started")
+        for node in self.launcher.nodes:
+            self.launcher.start_node(node, "started")
         # The router reports a node that does not respond in time.
         await self.event_hub.wait_until(
             lambda view: all(node.process == "up" for node in view.nodes.values()), FOREVER_US
@@ -167,7 +167,7 @@ class OwnLab(Lab):
         self.finish()
 
     async def _run_nemesis(self, execute: ExecuteCommand) -> None:
-        nemesis = Nemesis(self.options.nemesis, self.members.nodes, random.Random(self.members.seed))
+        nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, random.Random(self.launcher.seed))
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         while True:
             await self.clock.sleep(self.options.nemesis_interval_us or NEMESIS_HEALED_US)
@@ -186,14 +186,14 @@ class OwnLab(Lab):
 
         Do nothing unless the phase is `PHASE_RUNNING`.
         """
-        if self.phase != traffic.RUNNING or self.ending:
+        if self.phase != traffic.PHASE_RUNNING or self.is_shutting_down:
             return
-        self._enter_phase(traffic.FINISHING)
+        self._enter_phase(traffic.PHASE_FINISHING)
         self._cancel_schedules()
         self.workload.set_rate(0)
-        if self.leases.frozen or self.time.freezes_on_new_leader:
+        if self.fault_table.frozen or self.time.freezes_on_new_leader:
             self.time.resume()
-        self.faults.end_and_reconcile(self.leases.active(), "healed")
+        self.injector.end_and_reconcile(self.fault_table.active(), "healed")
         self.tasks.create_task(self._run_final_checks())
 
     async def _run_final_checks(self) -> None:
@@ -201,8 +201,8 @@ class OwnLab(Lab):
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
             await self.checkers.finish()
-            if self.phase == traffic.FINISHING:
-                self._enter_phase(traffic.FINISHED)
+            if self.phase == traffic.PHASE_FINISHING:
+                self._enter_phase(traffic.PHASE_FINISHED)
 
     def _have_nodes_recovered(self, view: ClusterView) -> bool:
         return all(
@@ -215,12 +215,12 @@ class OwnLab(Lab):
     def handle_event(self, event: e.Event) -> None:
         self.time.handle_event(event)
         match event:
-            case e.PlanChanged(plan=plan):
+            case e.FaultPlanChanged(plan=plan):
                 self._send_plan(plan)
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():
-                paused = tuple(filter(self.leases.is_paused, self.members.nodes))
+                paused = tuple(filter(self.fault_table.is_paused, self.launcher.nodes))
                 if paused != self._paused:
                     self._paused = paused
                     self.router.send(control.SetPaused(paused))
@@ -231,7 +231,7 @@ class OwnLab(Lab):
 
     def _send_plan(self, plan: FaultPlan) -> None:
         """Send the current network faults to the router, which applies them."""
-        self.router.send(SetPlan(plan))
+        self.router.send(SetFaultPlan(plan))
 
     def handle_process_report(self, report: Report) -> None:
         """Handle a change in a process's state. If a node has exited, first let the router save the node's stderr."""
@@ -242,9 +242,9 @@ class OwnLab(Lab):
         if isinstance(report, Exited) and report.status == 0 and report.left_processes:
             # A launcher such as `pg_ctl start` exits only when its daemon is ready, which may be after startup.
             is_starting = report.at_us - self._started_us[node] <= self.options.init_timeout_us
-            if is_starting or self.phase == traffic.STARTING:
+            if is_starting or self.phase == traffic.PHASE_STARTING:
                 self._daemonized.add(node)
-        if isinstance(report, Exited) and node != ROUTER and not self.ending:
+        if isinstance(report, Exited) and node != ROUTER and not self.is_shutting_down:
             self.router.submit(partial(control.DrainOutput, node=node), lambda _: self.fleet.handle_report(report))
         else:
             self.fleet.handle_report(report)
@@ -259,8 +259,8 @@ class OwnLab(Lab):
             self._fail(f"the router {status}{cause}")
         elif name in self._daemonized:
             self._fail(
-                f"{self.members.display_name(name)} exited and left background processes, which faultline killed; "
-                f"configure it to run in the foreground (see {self.members.log_path(name)})"
+                f"{self.launcher.display_name(name)} exited and left background processes, which faultline killed; "
+                f"configure it to run in the foreground (see {self.launcher.log_path(name)})"
             )
         elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
             self._report_exit(exit, status, cause)
@@ -273,12 +273,12 @@ class OwnLab(Lab):
         `status` and `cause` are fragments of the error message, such as "exited with status 1" and ": KeyError".
         """
         name = exit.process
-        log = f"(see {self.members.log_path(name)})"
-        if self.phase == traffic.STARTING:
+        log = f"(see {self.launcher.log_path(name)})"
+        if self.phase == traffic.PHASE_STARTING:
             self._fail(f"{name} {status} during init{cause} {log}")
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"
-            self.checkers.report_problem(control.Problem(name, control.Severity.VIOLATION, text))
+            self.checkers.report_problem(control.Problem(name, control.ProblemKind.VIOLATION, text))
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
         """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""
@@ -291,18 +291,18 @@ class OwnLab(Lab):
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:
             case control.Operations(lines=lines, latencies_us=latencies_us):
-                self.checkers.add_history(History(tuple(lines), tuple(latencies_us)), now_us())
+                self.checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), now_us())
             case control.Telemetry(event=traffic.StdinWritten() as event):
                 self._record_event(event)
             case control.Telemetry(event=event):
                 self.event_hub.emit(event)
                 if isinstance(event, e.NodeReady):
-                    self.fleet.ready(event)
-            case control.Problem(severity=control.Severity.FATAL):
-                self._fail(f"{report.text} (see {self.members.log_path(report.node)})")
+                    self.fleet.mark_ready(event)
+            case control.Problem(kind=control.ProblemKind.FATAL):
+                self._fail(f"{report.text} (see {self.launcher.log_path(report.node)})")
             case control.Problem():
                 self.checkers.report_problem(report)
-            case control.BreakpointHit() if self.phase == traffic.RUNNING and not self.ending:
+            case control.BreakpointHit() if self.phase == traffic.PHASE_RUNNING and not self.is_shutting_down:
                 self.time.ensure_frozen()
             case control.BreakpointHit():
                 self.router.send(control.SetFrozen(False))

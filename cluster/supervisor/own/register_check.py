@@ -1,6 +1,6 @@
 """Checks the lin-kv (key-value store) workload for linearizability while it runs.
 
-The *live checker* (`cluster.check.linearizability`) checks each operation as it arrives, but may leave a key undecided.
+The *live checker* (`cluster.check.live_checker`) checks each operation as it arrives, but may leave a key undecided.
 At the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the
 *witness*: the operations that prove a violation.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 from cluster.check.bounds import Bounds
 from cluster.check.formats.jsonl import entries_of_recording
 from cluster.check.history_checker import LINEARIZABLE, check_history
-from cluster.check.linearizability import VIOLATIONS_MAX, LiveChecker
+from cluster.check.live_checker import VIOLATIONS_MAX, LiveChecker
 from cluster.check.operations import Operation, build_operations
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.check.witness import Witness, WitnessOperation, build_witness
@@ -54,7 +54,7 @@ class RegisterCheck:
     def _retire_key(self, key: str) -> None:
         """Stop checking an idle key. Keep its history only if the batch checker will need it."""
         lines = self._recent.pop(key)
-        self._checker.retire(key)
+        self._checker.compact_key(key)
         if key in self._violated_or_undecided_keys():
             self._suspect[key] = lines
         else:
@@ -96,8 +96,8 @@ class RegisterCheck:
         lines = sorted((line for key in keys for line in histories[key]), key=lambda line: line.at_us)
         operations = build_operations(entries_of_recording(lines))
         result = check_history(operations)
-        if result.findings:
-            finding = result.findings[0]
+        if result.violations:
+            finding = result.violations[0]
             witness = build_witness(finding, operations.by_key[finding.key])
             culprit = finding.operation
             detail = ViolationDetail(
@@ -140,7 +140,7 @@ def _describe_witness(witness: Witness) -> tuple[str, ...]:
 def _describe_entry(entry: WitnessOperation) -> str:
     operation = entry.operation
     is_open = entry.returned_at is None
-    end = "…" if is_open else f"{(operation.returned_ns or 0) / 1e9:.4f}"
+    end = "…" if is_open else f"{(operation.completed_ns or 0) / 1e9:.4f}"
     action = _describe_action(operation.f, _values_of(operation))
     remark = "  ← not linearizable" if entry.is_culprit else ""
     outcome = " (outcome unknown)" if is_open else " (failed)" * (operation.outcome == "fail")

@@ -78,7 +78,7 @@ class RouterLink:
                 connection.send(_CODEC, message)
             self._unsent.clear()
         if isinstance(report, Response):
-            self._callbacks.pop(report.request)(report)
+            self._callbacks.pop(report.request_id)(report)
         else:
             self._on_report(report)
 

@@ -15,26 +15,26 @@ from collections.abc import Callable
 
 from cluster.clock.lab_clock import LabClock
 from cluster.core.types import MS, SECOND, Micros
-from cluster.maelstrom.control import Problem, Severity
+from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Publish
-from cluster.supervisor.own.checkers import ELECTION_SAFETY, NO_CRASHES, PROTOCOL, OwnCheckers
+from cluster.supervisor.own.checkers import ELECTION_SAFETY, NO_CRASHES, PROTOCOL, UserNodeCheckers
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.servers.durability import DurabilityCheck
 from cluster.supervisor.servers.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_line import SLOT_PREFIX, HistoryLine
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import TrafficCounted
 
 
-class ServerCheckers(OwnCheckers):
+class ServerCheckers(UserNodeCheckers):
     """Adapts the checks for user-supplied nodes to real servers.
 
     `publish` receives the events that the checks emit, and `record_line` receives the lines of the client history.
     """
 
     def __init__(
-        self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+        self, options: UserNodeOptions, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
     ) -> None:
         assert options.servers is not None, "this class is only for server files"
         super().__init__(options, publish, record_line, clock)
@@ -47,7 +47,7 @@ class ServerCheckers(OwnCheckers):
 
     def _feed_check(self, line: HistoryLine) -> None:
         """Pass a history line to the durability check or to the workload's check, depending on its key."""
-        if line.key.startswith(SLOT_PREFIX):
+        if line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             self._durability.feed(line)
         else:
             super()._feed_check(line)
@@ -56,13 +56,13 @@ class ServerCheckers(OwnCheckers):
         super().handle_event(event)
         if isinstance(event, TrafficCounted):
             for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
-                severity = Severity.TWO_LEADERS if overlap.term else Severity.WARNING
+                severity = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
                 self.report_problem(Problem(overlap.nodes[-1], severity, self._describe_leaders(overlap)))
 
     def report_problem(self, problem: Problem) -> None:
         """Log a server's misbehavior, and fail the matching check if it is a violation."""
         super().report_problem(problem)
-        if problem.severity is Severity.BYPASS:
+        if problem.kind is ProblemKind.BYPASS:
             self._first_bypass = self._first_bypass or problem.text
 
     def _describe_leaders(self, overlap: Overlap) -> str:

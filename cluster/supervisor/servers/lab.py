@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.maelstrom import control
-from cluster.supervisor.own.lab import FOREVER_US, OwnLab
+from cluster.supervisor.own.lab import FOREVER_US, UserNodeLab
 from cluster.supervisor.servers.checkers import ServerCheckers
-from cluster.supervisor.servers.members import ServerMembers
+from cluster.supervisor.servers.launcher import ServerLauncher
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.history_line import HistoryLine
@@ -28,7 +28,7 @@ from cluster.telemetry.view import ClusterView
 ADAPTER_RESTART_S: Final = 1.0
 
 
-class ServerLab(OwnLab):
+class ServerLab(UserNodeLab):
     """A lab of real servers.
 
     The base class, the lab for user-supplied nodes, injects the faults and runs the phases: startup, workload, final
@@ -36,8 +36,8 @@ class ServerLab(OwnLab):
     """
 
     checkers: ServerCheckers
-    members: ServerMembers
-    members_type = ServerMembers
+    launcher: ServerLauncher
+    launcher_type = ServerLauncher
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> ServerCheckers:
         return ServerCheckers(self.options, self.event_hub.emit, record_history, self.clock)
@@ -45,15 +45,15 @@ class ServerLab(OwnLab):
     def _build_opened_event(self) -> e.LabOpened:
         assert self.options.servers is not None, "this class is only for server files"
         program = self.options.servers.path[:LINE_CHARS_MAX]
-        return replace(super()._build_opened_event(), program=program, servers=self.members.describe_servers())
+        return replace(super()._build_opened_event(), program=program, servers=self.launcher.describe_servers())
 
     async def _start_nodes(self) -> None:
         """Start each server once its dependencies are ready, and wait for the clients and the first leader."""
         while self._list_startable(self.event_hub.view) or not _are_all_up(self.event_hub.view):
-            if self.phase != traffic.STARTING:
+            if self.phase != traffic.PHASE_STARTING:
                 return
             for node in self._list_startable(self.event_hub.view):
-                self.members.start_node(node, "started")
+                self.launcher.start_node(node, "started")
             await self.event_hub.wait_until(
                 lambda view: _are_all_up(view) or bool(self._list_startable(view)), FOREVER_US
             )
@@ -63,7 +63,7 @@ class ServerLab(OwnLab):
         """Return the servers that have never been started and whose dependencies are all up."""
         return [
             node
-            for node, server in self.members.servers.items()
+            for node, server in self.launcher.servers.items()
             if self.fleet.never_started(node) and all(view.nodes[other].process == "up" for other in server.depends_on)
         ]
 
@@ -74,12 +74,17 @@ class ServerLab(OwnLab):
 
     def _send_plan(self, plan: FaultPlan) -> None:
         """Send `plan`, the combined effect of all active faults, to the router."""
-        partitions = tuple(link for fault in self.leases.active() for link in fault.plan.links if link.cut)
+        partitions = tuple(link for fault in self.fault_table.active() for link in fault.plan.links if link.cut)
         self.router.send(control.SetServerPlan(plan, partitions))
 
     def _start_adapter(self, adapter: str) -> None:
-        node = self.members.adapters.get(adapter)
-        if node is not None and self.fleet.should_run(node) and not self.ending and self.phase != traffic.FAILED:
+        node = self.launcher.adapters.get(adapter)
+        if (
+            node is not None
+            and self.fleet.should_run(node)
+            and not self.is_shutting_down
+            and self.phase != traffic.PHASE_FAILED
+        ):
             self.fleet.set_running(adapter, True, "started")
 
     async def _restart_adapter(self, adapter: str) -> None:
@@ -91,28 +96,28 @@ class ServerLab(OwnLab):
 
         During startup, the lab fails. Later, an adapter is restarted, and a server's crash is reported to the checkers.
         """
-        name = self.members.display_name(exit.process)
-        log = f"(see {self.members.log_path(exit.process)})"
-        if self.phase == traffic.STARTING:
-            is_clean = exit.exit_code == 0 and exit.process not in self.members.adapters
+        name = self.launcher.display_name(exit.process)
+        log = f"(see {self.launcher.log_path(exit.process)})"
+        if self.phase == traffic.PHASE_STARTING:
+            is_clean = exit.exit_code == 0 and exit.process not in self.launcher.adapters
             advice = "; a server must stay in the foreground" if is_clean else ""
             self._fail(f"{name} {status} during startup{cause}{advice} {log}")
-        elif exit.process in self.members.adapters:  # many adapters exit when a fault breaks their connection
+        elif exit.process in self.launcher.adapters:  # many adapters exit when a fault breaks their connection
             text = f"{name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(
-                control.Problem(self.members.adapters[exit.process], control.Severity.WARNING, text)
+                control.Problem(self.launcher.adapters[exit.process], control.ProblemKind.WARNING, text)
             )
             self.tasks.create_task(self._restart_adapter(exit.process))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"
-            self.checkers.report_problem(control.Problem(exit.process, control.Severity.CRASH, text))
+            self.checkers.report_problem(control.Problem(exit.process, control.ProblemKind.CRASH, text))
 
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:
-            case control.Problem(severity=control.Severity.MISCONFIGURED):
+            case control.Problem(kind=control.ProblemKind.MISCONFIGURED):
                 self._fail(report.text, is_usage_error=True)
-            case control.Problem(severity=control.Severity.ADAPTER_FATAL) if self.phase == traffic.STARTING:
-                self._fail(f"{report.text} (see {self.members.log_path(control.adapter_process_name(report.node))})")
+            case control.Problem(kind=control.ProblemKind.ADAPTER_FATAL) if self.phase == traffic.PHASE_STARTING:
+                self._fail(f"{report.text} (see {self.launcher.log_path(control.adapter_process_name(report.node))})")
             case _:
                 super()._handle_router_report(report)
 

@@ -183,7 +183,9 @@ def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
 def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
     """Return how many nodes suspect `subject`, and how many nodes are currently monitoring it."""
     states = [view.nodes[name].state for name in current_observers(view) if name != subject]
-    suspecting = [state for state in states if state and any(b.node == subject and not b.alive for b in state.beliefs)]
+    suspecting = [
+        state for state in states if state and any(b.node == subject and not b.alive for b in state.peer_statuses)
+    ]
     return len(suspecting), len(states)
 
 

@@ -40,9 +40,9 @@ class LeaderRequest:
         self._result: CommandResult | None = None
 
     @property
-    def order(self) -> tuple[str, str]:
+    def encoded_command(self) -> tuple[str, str]:
         """The verb and the argument that the leader receives."""
-        return encode_order(self.command)
+        return encode_command(self.command)
 
     def recipient(self, view: ClusterView) -> NodeId | None:
         """Return the node to which the command must be sent now, or None to wait."""
@@ -64,7 +64,7 @@ class LeaderRequest:
         else:
             self._result = self._result or CommandResult(CommandOutcome.REJECTED, reason)
 
-    def evaluate(self, view: ClusterView) -> CommandResult | None:
+    def poll_result(self, view: ClusterView) -> CommandResult | None:
         """Return the result if there is one by now. A result never changes."""
         if self._result is None and self._is_complete(view):
             self._result = CommandResult(
@@ -72,9 +72,9 @@ class LeaderRequest:
             )
         return self._result
 
-    def conclude(self, view: ClusterView) -> CommandResult:
+    def result_on_timeout(self, view: ClusterView) -> CommandResult:
         """Return the result, or a failure that explains why there is none yet."""
-        return self.evaluate(view) or CommandResult(CommandOutcome.FAILED, self._describe_timeout(view))
+        return self.poll_result(view) or CommandResult(CommandOutcome.FAILED, self._describe_timeout(view))
 
     def _is_in_progress(self, view: ClusterView) -> bool:
         if isinstance(self.command, model.Transfer):
@@ -84,7 +84,7 @@ class LeaderRequest:
     def _is_complete(self, view: ClusterView) -> bool:
         if isinstance(self.command, model.Transfer):
             return find_running_leader(view) == self.command.targets[0]
-        return view.group is not None and view.group.committed and self._is_in_progress(view)
+        return view.group is not None and view.group.is_committed and self._is_in_progress(view)
 
     def _describe_goal(self, view: ClusterView) -> str:
         if isinstance(self.command, model.Transfer):
@@ -114,7 +114,7 @@ class LeaderRequest:
         return f"leader {self._sent_to} did not confirm the request within {timeout}"
 
 
-def encode_order(command: LeaderCommand) -> tuple[str, str]:
+def encode_command(command: LeaderCommand) -> tuple[str, str]:
     """Return the verb and the argument to send to the leader for a resolved command, such as ("remove", "n4 n5")."""
     match command:
         case model.Transfer(targets=targets):

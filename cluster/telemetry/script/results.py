@@ -157,7 +157,7 @@ class ScriptTracker:
         if done.client_name != self.client_name or done.request not in self._pending:
             return False
         index = self._pending.pop(done.request)
-        if isinstance(self.lines[index].command, model.Every) and done.fault:
+        if isinstance(self.lines[index].command, model.Repeat) and done.fault:
             self._repetitions[repetition_client_name(done.fault)] = index
         else:
             self.results.add(index, done.result)

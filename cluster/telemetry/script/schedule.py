@@ -20,7 +20,7 @@ SETTLE_TIME_US: Micros = 3 * SECOND
 def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
     """Return a run length in which all `expect` commands and all time-limited `every` commands can finish."""
     ends_us = [
-        first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0)
+        first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Repeat) else 0)
         for line in lines
     ]
     return max(RUN_MIN_US, max(ends_us, default=0) + SETTLE_TIME_US)
@@ -34,4 +34,4 @@ def first_result_due_us(line: ScriptLine) -> Micros:
 
 def executed_command(command: BaseCommand) -> BaseCommand:
     """Return the command that an `every` repeats, or the command itself."""
-    return command.command if isinstance(command, model.Every) else command
+    return command.command if isinstance(command, model.Repeat) else command

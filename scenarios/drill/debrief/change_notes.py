@@ -30,8 +30,8 @@ def look_up_rating(effects: Effects | None, *changes: SettingChange) -> tuple[Ra
     Return (None, "") if they were never tested.
     """
     if effects is not None:
-        for measurement in effects.single_settings:
-            if measurement.settings == changes:
+        for measurement in effects.single_change_runs:
+            if measurement.changes == changes:
                 return effects.classify(measurement), effects.describe_served(measurement)
     return None, ""
 

@@ -101,7 +101,7 @@ def _target_times_s(log: DrillLog, drill_spec: DrillSpec) -> tuple[float, float]
     """Return the target times to acknowledge and to mitigate, under the drill's version of the scoring rules."""
     if log.rules_version == 1:
         recovery_s = RECOVERY_TARGET_FACTOR * drill_spec.target_recover_s
-        return drill_spec.target_detect_s * log.target_multiplier, recovery_s * log.target_multiplier
+        return drill_spec.target_ack_s * log.target_multiplier, recovery_s * log.target_multiplier
     targets = target_times(log)
     return targets.ack_s, targets.recovery_s
 

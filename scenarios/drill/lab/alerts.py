@@ -152,7 +152,7 @@ def count_suspicions(view: ClusterView) -> Counter[NodeId]:
     suspected = Counter(
         belief.node
         for state in recent_node_states(view)
-        for belief in state.beliefs
+        for belief in state.peer_statuses
         if not belief.alive and belief.node in voters
     )
     return Counter({node: count for node, count in sorted(suspected.items()) if count > 1})

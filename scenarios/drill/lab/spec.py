@@ -61,7 +61,7 @@ def build_spec(seed: int) -> IncidentSpec:
             evidence_logs=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=template.lesson,
             reference="",
-            target_detect_s=20.0,
+            target_ack_s=20.0,
             target_recover_s=25.0,
             service=describe_cluster(NODES),
             trigger=f"During normal operation, {fault.event}.",
@@ -69,7 +69,7 @@ def build_spec(seed: int) -> IncidentSpec:
             impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
             detail=DetailQuestion(question="Which nodes are faulty, or isolated from the majority?"),
             action_items=template.action_items,
-        ).completed(),
+        ).with_both_diagnosis_forms(),
     )
 
 

@@ -224,8 +224,8 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     if facts.unmeasured_batches:
         runs = format_count(len(facts.unmeasured_batches), "run")
         items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured_batches)})")
-    if facts.spec.report.task:
-        items.append(f"Service objective: {facts.spec.report.task}")
+    if facts.spec.report.goal:
+        items.append(f"Service objective: {facts.spec.report.goal}")
     yield _format_bullets(map(escape_markdown, items))
 
 

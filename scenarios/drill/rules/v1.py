@@ -55,7 +55,7 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
         ),
         DIAGNOSIS_PART: float(correct),
         EVIDENCE_PART: float(any(file.startswith(evidence_files) for file in _pinned_files(log))),
-        ACK_PART: score_for_time(times.acknowledge_s, drill.target_detect_s * log.target_multiplier),
+        ACK_PART: score_for_time(times.acknowledge_s, drill.target_ack_s * log.target_multiplier),
     }
     parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
     hints = sum(record.action.verb == Verb.HINT for record in log.actions)
@@ -99,7 +99,7 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
 
 def list_late_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
     """Return the incident's valid batches that started late. If no alert fired, return all of them."""
-    from_s = log.alerts[0].at_s + drill.target_detect_s * log.target_multiplier if log.alerts else 0.0
+    from_s = log.alerts[0].at_s + drill.target_ack_s * log.target_multiplier if log.alerts else 0.0
     return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 
 

@@ -14,7 +14,7 @@ import random
 from typing import Any
 
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from scenarios.metamorphic import MetamorphicCase
 
 NODE_COUNT = 6
@@ -24,7 +24,9 @@ KEY_COUNT = 2_700
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return keys ordered round-robin by owner node, so that a paused node gets equally many writes in every run."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODE_COUNT + 1)])
-    placement = Placement({node: Member(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
+    placement = Placement(
+        {node: RingEntry(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1}
+    )
     first = rng.randrange(1_000_000)
     keys_by_owner: dict[str, list[str]] = {node: [] for node in tokens}
     number = first

@@ -14,7 +14,7 @@ import random
 from typing import Any
 
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from scenarios.metamorphic import MetamorphicCase
 
 NODE_COUNT = 9
@@ -29,7 +29,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     the number of the token range. In all other rows, `range` is None.
     """
     tokens = even_tokens([f"n{i}" for i in range(1, NODE_COUNT + 1)], TOKENS_PER_NODE)
-    placement = Placement({node: Member(1, MemberStatus.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
+    placement = Placement({node: RingEntry(1, MemberStatus.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     seen = set()
     rows: list[dict[str, Any]] = []

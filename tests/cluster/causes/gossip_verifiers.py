@@ -11,7 +11,7 @@ import statistics
 from cluster.causes import claims
 from cluster.causes.detector import claims as detector_claims
 from cluster.causes.gossip import claims as gossip_claims
-from cluster.core.effects import FromClient, FromClients, FromPeer, Order, Retune
+from cluster.core.effects import ClientBatch, FromClient, FromPeer, OperatorCommand, Retune
 from cluster.core.raft.ready import Persisted
 from tests.cluster.causes.verifiers import (
     check_losses,
@@ -169,7 +169,9 @@ def infections(facts, node, text, until):
 
 
 def start_of_rumour(facts, text):
-    starts = [turn for turns in facts.truth.turns.values() for turn in turns if turn.input == Order("rumour", text)]
+    starts = [
+        turn for turns in facts.truth.turns.values() for turn in turns if turn.input == OperatorCommand("rumour", text)
+    ]
     require(starts, "there is no such rumor")
     return starts[0]
 
@@ -248,7 +250,7 @@ def require_detector_turn(claim, facts, check):
     if not turns or facts.has_gap(claim.node):  # a trace that begins mid-run starts with the last earlier reading
         for turn in reversed(facts.truth.turns_until(claim.node, claim.step - 1)):
             turns.append(turn)
-            if not isinstance(turn.input, FromPeer | FromClient | FromClients | Persisted):
+            if not isinstance(turn.input, FromPeer | FromClient | ClientBatch | Persisted):
                 break
 
     def check_monitor(turn):

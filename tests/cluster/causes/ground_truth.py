@@ -278,7 +278,7 @@ class GroundTruth:
 
     def _run(self, original, world, steps):
         for _ in range(steps):
-            at_us, number, action, _ = world.event_queue[0]
+            at_us, number, action, _ = world.callback_queue[0]
             self.times.append(at_us)
             self._observe_world(world)  # faults are healed between two steps, and that counts as the later one
             link = getattr(action, "__self__", None)
@@ -324,10 +324,10 @@ class GroundTruth:
 
     def _send(self, original, link, payload):
         world = link._world
-        first = world.last_event_id + 1
+        first = world.last_callback_id + 1
         original(link, payload)
-        queued = {event[1] for event in world.event_queue}
-        for number in range(first, world.last_event_id + 1):
+        queued = {event[1] for event in world.callback_queue}
+        for number in range(first, world.last_callback_id + 1):
             message = self.messages[number] = RealMessage(
                 number, link.source.node, link.target.node, payload, self._turn
             )
@@ -370,7 +370,7 @@ class GroundTruth:
         before = self.turns[node][-1].after if self.turns[node] else RealState()
         number = 0 if message is None else message.id
         turn = self._turn = RealTurn(
-            self._step, host._world.now, host.protocol_now(), node, host.epoch, is_start, input, number, before
+            self._step, host._world.now, host.node_time_us(), node, host.epoch, is_start, input, number, before
         )
         turn.gossip_before = RealGossip() if is_start else self.turns[node][-1].gossip
         self.turns[node].append(turn)

@@ -16,17 +16,17 @@ from cluster.causes.detector import claims as detector_claims
 from cluster.causes.gossip import claims as gossip_claims
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import event_types
-from cluster.causes.questions import claims_at_step, writes_submitted_at
 from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.rendering import render
+from cluster.causes.step_claims import claims_at_step, writes_submitted_at
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import explain_violation, list_violations
-from cluster.core.effects import Order, Retune
+from cluster.core.effects import OperatorCommand, Retune
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
-from cluster.core.raft.ready import Froze, Tick
+from cluster.core.raft.ready import ProcessResumed, Tick
 from cluster.sim.branch import Branch
-from cluster.telemetry.input_kinds import MESSAGE_KINDS, RECORD, START
+from cluster.telemetry.input_kinds import MESSAGE_KINDS, START, TRACE_STARTED
 from cluster.telemetry.turns import FIELDS, FieldChange, GapCause, TraceInterrupted, Turn
 from tests.cluster.causes.gossip_verifiers import check_suspicion_answer, is_infection
 from tests.cluster.causes.ground_truth import GroundTruth
@@ -78,7 +78,7 @@ def with_dropped_records(branch, truth, rng):
             (name, whole.value(node, name, known[-1].step), whole.value(node, name, last.step)) for name in FIELDS
         ]
         changed = tuple(FieldChange(*state) for state in states if state[1] != state[2])
-        replaced[id(last)].append(Turn(last.step, last.at_us, node, RECORD, 0, Tick(), changed, (), (), ()))
+        replaced[id(last)].append(Turn(last.step, last.at_us, node, TRACE_STARTED, 0, Tick(), changed, (), (), ()))
         withheld.append((node, GapCause.DROPPED, known[-1].step, last.step))
     trace = RunTrace(PROTOCOLS)
     for turn in whole.turns:
@@ -157,11 +157,11 @@ def gossip_questions(turn):
             yield event, 200, f"why {subject} suspected"
             yield event, 20, f"why {node}"
             yield event, -30, f"why {subject} not suspected by {node}"
-    if isinstance(turn.input, Order) and turn.input.verb == "rumour":
+    if isinstance(turn.input, OperatorCommand) and turn.input.verb == "rumour":
         for delay in (0, 10, 60, 400, 2_000):
             yield "rumor", delay, "why rumor"
             yield "rumor", delay, f"why rumor {turn.input.argument} at n2"
-    if isinstance(turn.input, Retune | Froze):
+    if isinstance(turn.input, Retune | ProcessResumed):
         yield type(turn.input), 0, f"show {node} phi"
 
 
@@ -217,7 +217,9 @@ def writes_before_restarts(truth):
 def steps_with_infections(truth):
     """Return the steps at which a node started or learned a rumor."""
     turns = [turn for turns in truth.turns.values() for turn in turns]
-    texts = [turn.input.argument for turn in turns if isinstance(turn.input, Order) and turn.input.verb == "rumour"]
+    texts = [
+        turn.input.argument for turn in turns if isinstance(turn.input, OperatorCommand) and turn.input.verb == "rumour"
+    ]
     return [turn.step for turn in turns for text in texts if is_infection(turn, text)]
 
 
@@ -256,7 +258,7 @@ def situations_of(claim, step, facts):
             yield f"append rejected: {claim.rejection}"
         case election_claims.VoteReceived() if claim.duplicate_of is not None:
             yield "duplicate vote"
-        case claims.Handled(input=claims.MessageInput(duplicate_of=original)) if original:
+        case claims.InputHandled(input=claims.MessageInput(duplicate_of=original)) if original:
             yield "duplicate message"
         case entry_claims.CommitLearned():
             yield f"commit learned from {claim.source}"

@@ -13,7 +13,12 @@ from cluster.telemetry.turns import Turn
 
 # The leader and one follower are partitioned at 1 s, and the majority elects a new leader.
 PARTITIONED = Setup(
-    seed=4, calm=True, clients=1, faults=(), steps=3_000, schedule=("at 1 cut leader,followers.1 | rest for 420ms",)
+    seed=4,
+    uniform_environment=True,
+    clients=1,
+    fault_kinds=(),
+    steps=3_000,
+    schedule=("at 1 cut leader,followers.1 | rest for 420ms",),
 )
 
 

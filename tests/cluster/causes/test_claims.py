@@ -36,13 +36,13 @@ def claim_types(base):
 OWN_CLAIM_TYPES = (claims.ChainCutOff, FaultDropped, NodeObserved)
 CLAIM_TYPES = tuple(kind for kind in claim_types(claims.Claim) if kind not in OWN_CLAIM_TYPES)
 WITH_BUGS = (
-    Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",)),
+    Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",)),
     Setup(
         seed=13,
         steps=3_000,
-        calm=True,
+        uniform_environment=True,
         clients=3,
-        mistakes=("serve_reads_locally", "check_quorum"),
+        injected_bugs=("serve_reads_locally", "check_quorum"),
         schedule=("at 1 cut leader,followers.1 | rest for 3s",),
     ),
 )
@@ -51,7 +51,7 @@ WITH_SNAPSHOTS = Setup(
     seed=11,
     nodes=3,
     steps=9_000,
-    calm=True,
+    uniform_environment=True,
     clients=6,
     think_us=5_000,
     schedule=("at 0.3 isolate leader for 1500ms", "at 1.9 crash followers.1 for 300ms"),
@@ -61,9 +61,9 @@ WITH_TUNING = Setup(
     seed=52,
     nodes=7,
     steps=7_000,
-    calm=True,
+    uniform_environment=True,
     clients=1,
-    faults=(),
+    fault_kinds=(),
     schedule=(
         "at 0.5 pause n3 for 1500ms",
         "at 0.5 isolate n7 for 1s",
@@ -133,8 +133,8 @@ def test_every_claim_type_has_a_verifier():
 
 
 def test_claim_type_without_a_verifier_is_rejected(small_sample, monkeypatch):
-    claim, facts = small_sample.examples[claims.Handled][0]
-    monkeypatch.delitem(VERIFIERS, claims.Handled)
+    claim, facts = small_sample.examples[claims.InputHandled][0]
+    monkeypatch.delitem(VERIFIERS, claims.InputHandled)
     with pytest.raises(FalseClaim, match="no verifier"):
         verify(claim, facts)
 
@@ -169,7 +169,7 @@ def test_no_false_claim_in_10_000_answers(capsys):
         check_run(Setup(seed=seed, steps=6_000 if seed % 10 else 25_000), 120, tally)  # snapshots need long runs
         if seed % 4 == 0:
             check_run(Setup(seed=seed, steps=6_000, gossip_checks=True), 120, tally)
-            check_run(replace(WITH_TUNING, seed=seed, calm=False), 120, tally)
+            check_run(replace(WITH_TUNING, seed=seed, uniform_environment=False), 120, tally)
         tally.examples.clear()  # they keep their runs in memory
     with capsys.disabled():
         print(  # noqa: T201
@@ -220,7 +220,7 @@ QUOTED = {(claims.FaultStopped, "reason"), (claims.ProcessStateChanged, "reason"
 
 
 def test_false_claim_is_caught(small_sample):
-    claim, facts = small_sample.examples[claims.Handled][0]
+    claim, facts = small_sample.examples[claims.InputHandled][0]
     assert not is_caught(claim, facts)
     assert any(is_caught(false, facts) for false in altered(claim))
 

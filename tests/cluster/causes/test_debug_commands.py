@@ -25,7 +25,7 @@ from cluster.causes.debug_commands import (
     parse_pattern_line,
 )
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.patterns import Condition, Pattern, find_hits
+from cluster.causes.patterns import Condition, Pattern, find_matches
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from tests.cluster.causes.runs import PARTITIONED, traced_run
@@ -74,7 +74,7 @@ LEADS = Pattern(text="role leader of n4", event="role", argument="leader", at_no
         ("find get k0 of n4", Find(Pattern(text="get k0 of n4", event="get", argument="k0", at_nodes=("n4",)))),
         ("find fault #2", Find(Pattern(text="fault #2", event="fault", argument="2"))),
         ("why", Why()),
-        ("why m906", Why(message=906)),
+        ("why m906", Why(message_id=906)),
         ("why 877", Why(step=877)),
         ("why step 0", Why(step=0)),
         ("why violation", Why(violation=True)),
@@ -148,7 +148,7 @@ def test_invalid_command_is_reported_with_its_column(line: str, said: str) -> No
 def test_request_pattern_matches_a_key_without_its_prefix() -> None:
     trace = traced_run(PARTITIONED)[0]
     every, of_key, of_node = (
-        list(find_hits(trace, asked.pattern, 0))
+        list(find_matches(trace, asked.pattern, 0))
         for asked in [parse_command(line, PROTOCOLS) for line in ("find get", "find get k0", "find n1 get k0")]
         if isinstance(asked, Find)
     )
@@ -198,6 +198,6 @@ def test_partition_pattern_matches_only_partitions() -> None:
     faults = ("latency n1 5ms", "partition n1 | rest", "crash n2", "isolate n3", "partition ring")
     schedule = tuple(f"at 0.{number + 3} {fault} for 50ms" for number, fault in enumerate(faults))
     trace = traced_run(replace(PARTITIONED, schedule=schedule))[0]
-    every = list(find_hits(trace, parse_pattern_line("fault", PROTOCOLS), 0))
+    every = list(find_matches(trace, parse_pattern_line("fault", PROTOCOLS), 0))
     assert len(every) == len(faults)
-    assert list(find_hits(trace, parse_pattern_line("partition", PROTOCOLS), 0)) == [every[1], every[3], every[4]]
+    assert list(find_matches(trace, parse_pattern_line("partition", PROTOCOLS), 0)) == [every[1], every[3], every[4]]

@@ -6,7 +6,17 @@ import msgspec
 import pytest
 
 from cluster.causes.diagram import Diagram, build_rows
-from cluster.causes.diagram_rows import FAN, FAULT, FOLD, GATHER, LOSS, MESSAGE, NOTE, DiagramRow, count_messages
+from cluster.causes.diagram_rows import (
+    BROADCAST,
+    EXTERNAL_EVENT,
+    FOLD,
+    LOCAL_EVENT,
+    LOSS,
+    MESSAGE,
+    RESPONSES,
+    DiagramRow,
+    count_messages,
+)
 from cluster.causes.folding import rows_between
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace
@@ -79,18 +89,18 @@ def test_election_has_one_row_per_phase() -> None:
     trace = traced_run(msgspec.structs.replace(PARTITIONED, schedule=()))[0]
     told = [(row.kind, *count_messages(row)[0]) for row in build_rows(trace)]
     assert told[2:8] == [
-        (NOTE,),
-        (FAN, PRE_VOTE),
-        (GATHER, PRE_VOTE_RESPONSE),
-        (FAN, REQUEST_VOTE),
-        (GATHER, VOTE_RESPONSE),
-        (FAN, APPEND),
+        (LOCAL_EVENT,),
+        (BROADCAST, PRE_VOTE),
+        (RESPONSES, PRE_VOTE_RESPONSE),
+        (BROADCAST, REQUEST_VOTE),
+        (RESPONSES, VOTE_RESPONSE),
+        (BROADCAST, APPEND),
     ]
 
 
 def test_faults_and_losses_have_rows_of_their_own() -> None:
     rows = build_rows(traced_run(PARTITIONED)[0])
-    assert {row.kind for row in rows} == {MESSAGE, FAN, GATHER, LOSS, NOTE, FAULT, FOLD}
+    assert {row.kind for row in rows} == {MESSAGE, BROADCAST, RESPONSES, LOSS, LOCAL_EVENT, EXTERNAL_EVENT, FOLD}
     assert len(rows) < 40
 
 
@@ -99,7 +109,7 @@ def test_deciding_vote_is_below_an_earlier_lost_vote() -> None:
     won = election_wins(trace)[0]
     dropped = msgspec.structs.replace(PARTITIONED, schedule=(), overrides=(f"before {won.step} drop m{won.trigger}",))
     rows = [row for row in build_rows(traced_run(dropped)[0]) if row.message_kind == VOTE_RESPONSE]
-    assert [row.kind for row in rows] == [MESSAGE, LOSS, GATHER]
+    assert [row.kind for row in rows] == [MESSAGE, LOSS, RESPONSES]
     assert [[turn.change("role") is not None for turn in row.turns] for row in rows] == [[False], [], [True, False]]
 
 

@@ -21,7 +21,7 @@ from tests.cluster.causes.runs import traced_run
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, controls_in
 from tui.modes.debugger.svg_export import export_svg
 
-TURNS = traced_run(Setup(seed=4, nodes=3, calm=True, faults=(), steps=300))[0].turns
+TURNS = traced_run(Setup(seed=4, nodes=3, uniform_environment=True, fault_kinds=(), steps=300))[0].turns
 LAST = TURNS[-1].step
 for_hostile_text = settings(max_examples=25, deadline=None)
 

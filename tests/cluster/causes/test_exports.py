@@ -239,7 +239,7 @@ def test_mermaid_wraps_arrow_labels() -> None:
 
 
 def test_mermaid_omits_nodes_that_only_gossip() -> None:
-    trace, course = traced_run(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
+    trace, course = traced_run(Setup(seed=9, nodes=12, uniform_environment=True, fault_kinds=(), steps=1_500))
     document = export_mermaid(trace, 0, course.world.steps).document
     assert re.findall(r"participant (\w+)", document) == ["n1", "n2", "n3", "n4", "n5"], "the others only gossip"
     assert "Note over n1,n5: 12 nodes are up: started" in document

@@ -32,8 +32,8 @@ SETUP = Setup(
     seed=52,
     nodes=9,
     steps=7_000,
-    calm=True,
-    faults=(),
+    uniform_environment=True,
+    fault_kinds=(),
     schedule=("at 1 pause n3 for 3s", "at 1 isolate n7 for 2s", "at 1.1 rumour tea"),
 )
 

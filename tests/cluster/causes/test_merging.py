@@ -20,7 +20,7 @@ from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FreezeChanged, ProcessChanged
-from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, decode_turn_reports, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, GapCause, Turn
 from tests.cluster.causes.live_reports import START_US, events, reports
@@ -123,9 +123,9 @@ def test_pause_injected_during_a_freeze_pauses_its_target():
 
 def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
     told = Harness()
-    told.report("n1", capture_turn(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
+    told.report("n1", capture_turn(START_US + 1, 0, TRACE_STARTED, ("leader", *[1] * (MANY - 1))))
     (turn,) = told.settle().turns
-    assert turn.input_kind == RECORD
+    assert turn.input_kind == TRACE_STARTED
     assert explain_turn(told.trace, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
 
 

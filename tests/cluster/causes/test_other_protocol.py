@@ -14,7 +14,7 @@ from cluster.causes.diagram import build_rows
 from cluster.causes.explainer import Causes, Explainer, StateListing
 from cluster.causes.message_kinds import MessageKind
 from cluster.causes.pattern_events import EventType
-from cluster.causes.patterns import find_hits
+from cluster.causes.patterns import find_matches
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
@@ -89,8 +89,8 @@ class RingRun:
     def find_message(self, number):
         return self.trace.find_message(number)
 
-    def hits(self, pattern, after):
-        return find_hits(self.trace, pattern, after)
+    def find_matches(self, pattern, after):
+        return find_matches(self.trace, pattern, after)
 
 
 @pytest.fixture
@@ -104,11 +104,11 @@ def test_lost_message_is_traced_through_the_protocols_claims_to_a_timer(debugger
         (4, claims.MessageLost),
         (3, claims.FaultStarted),
         (4, claims.MessagesSent),
-        (4, claims.Handled),
+        (4, claims.InputHandled),
         (4, TokenAcquired),
-        (2, claims.Handled),
+        (2, claims.InputHandled),
         (2, TokenAcquired),
-        (1, claims.Handled),
+        (1, claims.InputHandled),
     ]
     assert reasons[4].text == "n3 holds the token in lap 1"
     assert msgspec.to_builtins(reasons[4].claim) == {"type": "token_acquired", "step": 4, "node": "n3", "lap": 1}

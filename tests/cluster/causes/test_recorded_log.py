@@ -9,7 +9,7 @@ from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from tests.cluster.causes.runs import PARTITIONED
 
-CRASHES = Setup(seed=0, steps=4_000, faults=("crash", "cut"))
+CRASHES = Setup(seed=0, steps=4_000, fault_kinds=("crash", "cut"))
 
 
 @pytest.mark.parametrize(
@@ -26,9 +26,9 @@ def test_reconstructed_log_matches_the_real_log(setup: Setup, stride: int) -> No
     debugger.run.finish()
     told = set[str]()
     for step in range(150, debugger.run.steps_available, stride):
-        debugger.answer(f"to {step}")
+        debugger.execute(f"to {step}")
         for node in debugger.run.nodes:
-            log = list(debugger.answer(f"show {node} log").text[1:])
+            log = list(debugger.execute(f"show {node} log").text[1:])
             if "is down" in log[0] or "no member" in log[0]:
                 continue
             assert describe_recorded_log(debugger.run.trace, node, step) == log, f"{node} at step {step}"

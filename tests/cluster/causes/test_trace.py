@@ -43,7 +43,7 @@ def test_every_message_is_received_lost_or_in_flight(run: tuple[RunTrace, Steppe
     assert ends[True, True] == 0
     under_way = sum(
         getattr(act, "__name__", "") in ("_deliver", "_deliver_heartbeat", "_deliver_gossip")
-        for _, _, act, _ in world.event_queue
+        for _, _, act, _ in world.callback_queue
     )
     assert ends[False, False] == under_way
     delivered = world.message_count - world.client_message_count + world.heartbeat_count + world.gossip_count

@@ -14,7 +14,7 @@ from cluster.causes.trace import Gap
 from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CommandDone, ProcessChanged
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, GapCause
@@ -22,7 +22,7 @@ from tests.cluster.causes.live_reports import START_US, events, note_of
 from tests.cluster.causes.runs import election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
 
-CALM = Setup(seed=4, nodes=3, calm=True, clients=2, faults=(), steps=2_000)
+CALM = Setup(seed=4, nodes=3, uniform_environment=True, clients=2, fault_kinds=(), steps=2_000)
 
 
 class Recording:
@@ -42,7 +42,7 @@ class Recording:
         return self.real.int_value(self.leader, "commit", step)
 
     def add_configuration_events(self):
-        for turn in self.real.index(LogReplay).reconfigurations:
+        for turn in self.real.protocol_index(LogReplay).reconfigurations:
             for report in turn.reports:
                 if isinstance(report, MembershipChanged):
                     self.run.add_event(to_telemetry_event(turn.node, START_US + turn.at_us, report))
@@ -51,7 +51,10 @@ class Recording:
         for node in CALM.members:
             fields = tuple(self.real.value(node, field, step) for field in FIELDS)
             self.run.add_reports(
-                node, encode_turn_reports([capture_turn(self.at_us(step), self.at_us(step) - START_US, RECORD, fields)])
+                node,
+                encode_turn_reports(
+                    [capture_turn(self.at_us(step), self.at_us(step) - START_US, TRACE_STARTED, fields)]
+                ),
             )
 
     def report(self, after, until, missed=0):
@@ -63,8 +66,8 @@ class Recording:
     def ask(self, line):
         self.run.merge_until(1 << 60)
         reader = ReadOnlyDebugger(self.run, lambda name, data: None)
-        reader.answer("to end")
-        return [reason.claim for reason in reader.answer(line).reasons]
+        reader.execute("to end")
+        return [reason.claim for reason in reader.execute(line).reasons]
 
 
 @pytest.fixture
@@ -86,7 +89,7 @@ def test_voters_from_before_tracing_come_from_the_lab_events(mid_run):
     committed, *others = mid_run.ask(f"why commit {mid_run.commit_at(1_500)}")
     assert [each.voters for each in committed.quorum.sets] == [CALM.members]
     assert committed.quorum.reached
-    assert {type(claim) for claim in others} == {claims.Handled}
+    assert {type(claim) for claim in others} == {claims.InputHandled}
 
 
 def test_unknown_voters_are_not_guessed(mid_run):

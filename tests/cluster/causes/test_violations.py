@@ -5,9 +5,9 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.causes import claims
-from cluster.causes.debugger import Answer, ReadOnlyDebugger
+from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.patterns import Pattern, find_hits
+from cluster.causes.patterns import Pattern, find_matches
 from cluster.causes.raft.observations import requests_of
 from cluster.causes.violations import list_violations
 from cluster.core.kv.ops import InSession, Put
@@ -25,7 +25,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
     trace = traced_run(PARTITIONED)[0]
     writes = [
         write
-        for hit in find_hits(trace, Pattern(text="request", event="request"), 0)
+        for hit in find_matches(trace, Pattern(text="request", event="request"), 0)
         for turn in trace.turns_at(hit.step)
         for request in requests_of(turn)
         if isinstance(
@@ -49,7 +49,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
         replace(heard, state="ok", at_us=START_US + 1),
         heard,
         fresh,
-        replace(heard, at_us=fresh.at_us + 1, checked=2),
+        replace(heard, at_us=fresh.at_us + 1, checked_count=2),
     ]:
         run.add_event(event)
     for node, body in reports(trace, PARTITIONED.members):
@@ -58,7 +58,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
     return ReadOnlyDebugger(run, lambda name, data: None), writes[-1].key, writes[-1].value
 
 
-def _told(answer: Answer) -> str:
+def _told(answer: CommandResult) -> str:
     return "\n".join(answer.text)
 
 
@@ -66,10 +66,10 @@ def test_each_violation_can_be_visited_and_explained() -> None:
     reader, key, value = _reader()
     laws = list_violations(reader.run.trace)
     assert [law.check_name for _, law in laws] == ["leaders are heard", "reads are fresh"]
-    assert reader.answer("to violation").step == laws[0][0]
-    assert reader.answer("why violation").reasons[0].claim.invariant == "leaders are heard"
-    assert reader.answer("to violation").step == laws[1][0]
-    violated, *others = (reason.claim for reason in reader.answer("why violation").reasons)
+    assert reader.execute("to violation").step == laws[0][0]
+    assert reader.execute("why violation").reasons[0].claim.invariant == "leaders are heard"
+    assert reader.execute("to violation").step == laws[1][0]
+    violated, *others = (reason.claim for reason in reader.execute("why violation").reasons)
     assert violated.invariant == "reads are fresh"
     assert claims.Operation("Put", key, value) in [
         claim.operation for claim in others if isinstance(claim, claims.ClientRequested)
@@ -79,10 +79,10 @@ def test_each_violation_can_be_visited_and_explained() -> None:
 def test_stale_leader_explanation_names_the_silent_peer_and_the_injected_bug() -> None:
     reader, _, _ = _reader()
     old, new = (turn.node for turn in election_wins(reader.run.trace)[:2])
-    told = _told(reader.answer("why violation"))
+    told = _told(reader.execute("why violation"))
     assert f"{new}  leader, term 2" in told
     assert f"{old}  leader, term 1" in told
     assert f"{old} receives nothing from {new}" in told
     assert "network partition (fault #1)" in told
     assert "becomes leader of term 1" in told
-    assert reader.answer("why violation").reasons[-1].claim == claims.BugInjected(0, "check_quorum")
+    assert reader.execute("why violation").reasons[-1].claim == claims.BugInjected(0, "check_quorum")

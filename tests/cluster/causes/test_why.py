@@ -8,7 +8,6 @@ import pytest
 from cluster.causes import claims
 from cluster.causes.debug_commands import parse_command
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.questions import writes_submitted_at
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.commitment import explain_commit
@@ -19,6 +18,7 @@ from cluster.causes.raft.observations import effects_of
 from cluster.causes.raft.vote_rejections import FIELD_BY_RULE, explain_newest_rejection
 from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
+from cluster.causes.step_claims import writes_submitted_at
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_step
 from cluster.causes.why_pattern import explain_newest_match
@@ -61,11 +61,11 @@ def test_election_is_explained_by_votes_timer_and_partition():
     first, second = election_wins(trace)
     answer = explain_step(trace, second.step)
     assert [type(claim) for claim in answer] == [
-        claims.Handled,
+        claims.InputHandled,
         election_claims.VoteReceived,
-        claims.Handled,
+        claims.InputHandled,
         election_claims.VoteReceived,
-        claims.Handled,
+        claims.InputHandled,
         election_claims.TimerReset,
         claims.TrafficLost,
         claims.FaultStarted,
@@ -146,7 +146,7 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     assert (reset.reset_by.input.message.kind, reset.reset_by.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
         claim.step
-        for claim in of_type(answer, claims.Handled)
+        for claim in of_type(answer, claims.InputHandled)
         if claim.effects.role and claim.effects.role.before == "leader"
     ]
     assert step_downs == [first_step_down(trace).step]
@@ -272,7 +272,7 @@ def test_commit_is_counted_in_the_configuration_of_its_time():
 
 def test_commit_without_a_quorum_is_flagged():
     trace, _ = traced_run(
-        Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
+        Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",))
     )
     answers = [explain_commit(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
     unsafe = [claim for claim in of_type(answers, entry_claims.EntryCommitted) if claim.quorum.is_ruled_out]
@@ -319,7 +319,7 @@ def test_every_chain_is_short_and_goes_back_in_time(seed):
         reasons = render_reasons(explain_step(trace, step))
         assert len(reasons) <= REASONS_MAX
         assert all(reason.step <= step for reason in reasons)
-        assert all(reason.message == 0 or trace.find_message(reason.message) is not None for reason in reasons)
+        assert all(reason.message_id == 0 or trace.find_message(reason.message_id) is not None for reason in reasons)
 
 
 def test_shortening_keeps_every_claim_and_never_hides_a_gap():

@@ -9,7 +9,7 @@ from cluster.causes import claims
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import election_claims, entry_claims
 from cluster.causes.raft.entry_claims import EntrySource, Obstacle, Rejection, Removal
-from cluster.core.effects import FromClient, FromClients, FromPeer, Met, Order, Retune
+from cluster.core.effects import ClientBatch, FromClient, FromPeer, NodesDiscovered, OperatorCommand, Retune
 from cluster.core.kv.ops import InSession
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -20,7 +20,7 @@ from cluster.core.raft.messages import (
     RequestVoteResponse,
     TimeoutNow,
 )
-from cluster.core.raft.ready import Froze, Persisted, Tick
+from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.telemetry.turns import GapCause
@@ -236,7 +236,7 @@ def verify_peer_silent(claim, facts):
 def operations_of(turn):
     requests = (
         turn.input.requests
-        if isinstance(turn.input, FromClients)
+        if isinstance(turn.input, ClientBatch)
         else [turn.input]
         if isinstance(turn.input, FromClient)
         else []
@@ -283,11 +283,11 @@ def check_input(claimed, turn, facts):
         case claims.DiskInput():
             require(isinstance(turn.input, Persisted), "no write completed")
         case claims.ResumeInput():
-            require_equal(Froze(claimed.paused_us), turn.input, "the input")
+            require_equal(ProcessResumed(claimed.paused_us), turn.input, "the input")
         case claims.OperatorInput():
-            require_equal(Order(claimed.verb, claimed.argument), turn.input, "the input")
+            require_equal(OperatorCommand(claimed.verb, claimed.argument), turn.input, "the input")
         case claims.PeersInput():
-            require_equal(Met(claimed.nodes), turn.input, "the input")
+            require_equal(NodesDiscovered(claimed.nodes), turn.input, "the input")
         case claims.TuneInput():
             require(isinstance(turn.input, Retune), "no settings were changed")
         case claims.ClientInput():
@@ -385,7 +385,7 @@ def check_handled(claim, turn, facts):
         check_effects(claim.effects, turn)
 
 
-@verifies(claims.Handled)
+@verifies(claims.InputHandled)
 def verify_handled(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), lambda turn: check_handled(claim, turn, facts))
 

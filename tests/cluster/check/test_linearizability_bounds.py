@@ -8,7 +8,7 @@ import pytest
 
 from cluster.check import register
 from cluster.check.bounds import Bounds
-from cluster.check.linearizability import LiveChecker, check
+from cluster.check.live_checker import LiveChecker, check
 from cluster.core.types import SECOND
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
@@ -73,11 +73,11 @@ def test_retired_key_is_restored_with_its_value() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a"):
         checker.feed(line)
-    checker.retire("x")
+    checker.compact_key("x")
     assert (checker.key_count, checker.checked) == (0, 1)
     for line in history("1 invoke r\n1 ok r a"):
         assert checker.feed(line) is None
-    checker.retire("x")
+    checker.compact_key("x")
     assert [checker.feed(line) is None for line in history("1 invoke r\n1 ok r -")] == [True, False]
 
 
@@ -86,7 +86,7 @@ def test_unsettled_key_is_not_retired(open_end: str) -> None:
     checker = LiveChecker()
     for line in history(f"1 invoke w a\n1 ok w a\n{open_end}"):
         checker.feed(line)
-    checker.retire("x")
+    checker.compact_key("x")
     assert checker.key_count == 1
 
 
@@ -95,7 +95,7 @@ def test_evicted_retired_key_is_unknown() -> None:
     for key in ("a", "b"):
         for line in history("1 invoke w v\n1 ok w v", key):
             checker.feed(line)
-        checker.retire(key)
+        checker.compact_key(key)
     for line in history("1 invoke r\n1 ok r v", "a"):
         assert checker.feed(line) is None, "its value was forgotten: a false alarm would be worse"
     assert checker.state == "unknown"
@@ -106,7 +106,7 @@ def test_forgotten_key_is_freed_despite_an_indeterminate_write() -> None:
     for line in history("1 invoke w a\n1 ok w a\n2 invoke w b\n2 info w b"):
         checker.feed(line)
     assert checker.is_idle("x")
-    assert checker.forget("x") is None
+    assert checker.finish_key("x") is None
     assert (checker.key_count, checker.checked, checker.state) == (0, 2, "ok")
 
 
@@ -127,7 +127,7 @@ def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: py
         checker = LiveChecker()
         lines = history(f"{CROWD}\n4 invoke r\n4 ok r {answer}")
         assert [checker.feed(line) for line in lines] == [None] * len(lines)
-        verdicts.append(checker.forget("x"))
+        verdicts.append(checker.finish_key("x"))
         assert checker.key_count == 0
     assert verdicts[0] is None
     assert verdicts[1] is not None

@@ -49,9 +49,9 @@ def test_records_are_paired_with_outcomes() -> None:
     )
     write, read, cas = operations.by_key[""]
     assert (operations.model, operations.count, operations.completed) == ("register", 3, 1)
-    assert (write.value, write.outcome, write.returned_at, write.completed_at) == ("5", "info", NEVER, 4)
-    assert (read.value, read.outcome, read.invoked_at, read.returned_at, read.node) == ("5", "ok", 2, 3, "n3")
-    assert (cas.expect, cas.value, cas.outcome, cas.returned_at) == ("5", None, "", NEVER)
+    assert (write.value, write.outcome, write.effective_by, write.completed_at) == ("5", "info", NEVER, 4)
+    assert (read.value, read.outcome, read.invoked_at, read.effective_by, read.node) == ("5", "ok", 2, 3, "n3")
+    assert (cas.expect, cas.value, cas.outcome, cas.effective_by) == ("5", None, "", NEVER)
     assert [operation.affects_linearizability for operation in (write, read, cas)] == [True, True, True]
     assert (read.as_of(2).outcome, read.as_of(2).affects_linearizability, read.as_of(3)) == ("", False, read)
 
@@ -112,14 +112,14 @@ def test_identical_times_fall_back_to_file_order() -> None:
     writes = [entry(line, kind, "1", "write", value, time_ns=0) for line, (kind, value) in enumerate(lines, 1)]
     read = [entry(5, "invoke", "2", "read", time_ns=0), entry(6, "ok", "2", "read", 1, time_ns=0)]
     _, last, seen = operations_of_entries([*writes, *read]).by_key[""]
-    assert last.returned_at < seen.invoked_at
+    assert last.effective_by < seen.invoked_at
 
 
 def test_many_records_at_one_time_sort_quickly() -> None:
     """Every process has one record at the same time, and sorting must not be quadratic."""
     tick = [entry(n, "invoke", str(n), "write", n, time_ns=7) for n in range(1, 20_001)]
     first = [entry(0, "invoke", "0", "write", 0, time_ns=1), entry(0, "ok", "0", "write", 0, time_ns=7)]
-    assert operations_of_entries([*first, *tick]).by_key[""][0].returned_at == 20_002
+    assert operations_of_entries([*first, *tick]).by_key[""][0].effective_by == 20_002
 
 
 def _fields(one: HistoryEntry) -> dict[str, Any]:
@@ -136,7 +136,7 @@ def test_simultaneous_records_overlap_but_keep_process_order() -> None:
         entry(5, "ok", "2", "read", None, time_ns=6),
     ]
     one, two, read = sorted(operations_of_entries(tick).by_key[""], key=lambda o: o.line)
-    assert read.invoked_at < one.returned_at < two.invoked_at
+    assert read.invoked_at < one.effective_by < two.invoked_at
 
 
 def test_reset_clears_every_key_and_drops_pending_operations() -> None:
@@ -149,7 +149,7 @@ def test_reset_clears_every_key_and_drops_pending_operations() -> None:
         ]
     )
     assert keys(operations) == {'"x"': [("write", "1")], '"x" after reset 1': [("read", None)]}
-    assert operations.by_key['"x"'][0].returned_at == NEVER
+    assert operations.by_key['"x"'][0].effective_by == NEVER
 
 
 def test_value_in_a_write_completion_is_counted() -> None:

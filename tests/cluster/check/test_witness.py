@@ -9,7 +9,7 @@ import pytest
 from cluster.check.excerpt import BudgetedChecker
 from cluster.check.formats import read
 from cluster.check.history_checker import check_history
-from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
+from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
 from cluster.check.operations import Operation, build_operations
 from cluster.check.witness import Witness, build_witness
 from tests.cluster.check import objects
@@ -21,7 +21,7 @@ from tests.marks import exhaustive_except
 
 def first_witness(operations_of: object) -> Witness | None:
     operations = build_operations(operations_of)  # type: ignore[arg-type]
-    found = check_history(operations).findings
+    found = check_history(operations).violations
     return build_witness(found[0], operations.by_key[found[0].key]) if found else None
 
 

@@ -9,7 +9,7 @@ from cluster.commands.dialect import incident_dialect
 from cluster.commands.line_reader import DURATION_MAX_US
 from cluster.commands.normalization import strip_zero_width
 from cluster.commands.settings import setting_sections
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.verbs.network import PARTITION_SHAPES
 from cluster.commands.verbs.scripting import CLUSTER_CONDITIONS, NODE_STATES
 from cluster.core.kv.ops import READ_MODES
@@ -52,7 +52,7 @@ def toggle_settings(draw: st.DrawFn) -> model.SetSetting:
 
 @st.composite
 def tunings(draw: st.DrawFn) -> model.Tune:
-    fields = draw(st.lists(st.sampled_from(list(TUNABLE_FIELDS.values())), unique=True))
+    fields = draw(st.lists(st.sampled_from(list(TUNABLE_PARAMETERS.values())), unique=True))
     return model.Tune(tuple((field.name, draw(st.sampled_from(field.examples))) for field in fields))
 
 
@@ -96,8 +96,8 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Freeze: st.just(model.Freeze()),
     model.Thaw: st.just(model.Thaw()),
     model.Messages: st.builds(model.Messages, st.booleans()),
-    model.Pace: st.builds(model.Pace, st.sampled_from([1.0, 0.5, 0.25, 0.1])),
-    model.PaceStep: st.builds(model.PaceStep, st.booleans()),
+    model.SetPace: st.builds(model.SetPace, st.sampled_from([1.0, 0.5, 0.25, 0.1])),
+    model.StepPace: st.builds(model.StepPace, st.booleans()),
     model.RunTo: st.just(model.RunTo("role leader")),
     model.Keep: st.just(model.Keep()),
     model.Reset: st.just(model.Reset()),
@@ -111,7 +111,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Rumour: st.builds(model.Rumour, st.one_of(st.just(""), texts)),
     model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
-    model.Every: st.tuples(
+    model.Repeat: st.tuples(
         st.integers(100_000, DURATION_MAX_US),
         for_us,
         st.one_of(
@@ -119,7 +119,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
             st.builds(model.Put, words, texts),
             st.just(model.Heal()),
         ),
-    ).map(lambda drawn: model.Every(every_us=drawn[0], for_us=drawn[1], command=drawn[2])),
+    ).map(lambda drawn: model.Repeat(every_us=drawn[0], for_us=drawn[1], command=drawn[2])),
     model.Expect: st.one_of(
         st.builds(
             model.Expect, condition=st.sampled_from(CLUSTER_CONDITIONS), is_negated=st.booleans(), within_us=lengths_us
@@ -142,11 +142,19 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         st.just("order"),
         st.lists(st.sampled_from(["o-1", "o-2", "7"]), min_size=1, max_size=3).map(tuple),
     ),
-    model.Type: st.builds(model.Type, st.just("w1"), texts.map(lambda text: " ".join(text.split()) or "a")),
-    model.Arm: st.one_of(
-        st.builds(model.Arm, st.just("pay.before"), st.just("w1"), st.sampled_from(["pause", "delay"]), lengths_us),
+    model.TypeInEditor: st.builds(
+        model.TypeInEditor, st.just("w1"), texts.map(lambda text: " ".join(text.split()) or "a")
+    ),
+    model.ArmFailpoint: st.one_of(
         st.builds(
-            model.Arm, st.just("pay.before"), st.just("w1"), st.sampled_from(["crash", "term"]), st.just(0) | lengths_us
+            model.ArmFailpoint, st.just("pay.before"), st.just("w1"), st.sampled_from(["pause", "delay"]), lengths_us
+        ),
+        st.builds(
+            model.ArmFailpoint,
+            st.just("pay.before"),
+            st.just("w1"),
+            st.sampled_from(["crash", "term"]),
+            st.just(0) | lengths_us,
         ),
     ),
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.commands import VERBS, Roster, complete, display_command, model, parse, parse_script, verb_at
+from cluster.commands import VERBS, Roster, complete, display_command, find_leading_verb, model, parse, parse_script
 from cluster.commands.dialect import incident_dialect
 
 ROSTER = Roster(nodes=("n1", "n2", "n3"), voters=("n1", "n2", "n3"), leader="n1")
@@ -38,7 +38,7 @@ def test_alias_parses_to_the_stored_command(typed: str, stored: str) -> None:
     assert command.canonical() == stored
     assert command == parse(stored) == parse(display_command(stored)) == parse(typed.capitalize())
     assert parse_script(f"at 1 {typed}") == [(1_000_000, command)]
-    verb = verb_at(typed)
+    verb = find_leading_verb(typed)
     assert verb is not None
     assert verb.verb == command.verb
 

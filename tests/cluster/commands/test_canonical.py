@@ -12,7 +12,7 @@ from cluster.commands import model
 from cluster.commands.dialect import LAB
 from cluster.commands.grammar import parse
 from cluster.commands.settings import validate_setting
-from cluster.commands.verbs import BY_NAME, RUN_BY_NAME
+from cluster.commands.verbs import BY_STORED_NAME, INCIDENT_VERBS_BY_NAME
 from cluster.commands.words import LINE_CHARS_MAX, Word
 from cluster.core.errors import UsageError
 from tests.cluster.commands.strategies import COMMANDS, RUN
@@ -30,7 +30,7 @@ def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.Da
         return
     text = command.canonical()
     dialect = RUN if isinstance(command, model.IncidentCommand) else LAB
-    assert command.verb in BY_NAME | (RUN_BY_NAME if dialect is RUN else {})
+    assert command.verb in BY_STORED_NAME | (INCIDENT_VERBS_BY_NAME if dialect is RUN else {})
     if len(text) <= LINE_CHARS_MAX:
         assert parse(text, dialect) == command
         assert parse(text, dialect).canonical() == text

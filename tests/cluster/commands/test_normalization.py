@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from cluster.commands.dialect import incident_dialect
 from cluster.commands.grammar import parse
 from cluster.commands.normalization import match_name, match_value, normalize_characters, strip_outer_quotes
-from cluster.commands.verbs import verb_at
+from cluster.commands.verbs import find_leading_verb
 
 RUN = incident_dialect(
     ("w1", "checkout", "payd"),
@@ -107,7 +107,9 @@ def test_name_matches_any_spelling_but_is_never_guessed() -> None:
 
 
 def test_verb_is_recognized_in_any_spelling() -> None:
-    assert [getattr(verb_at(line), "verb", None) for line in ("PAUSE n1", " “cut n1 | n2”", "pauses", "  ")] == [
+    assert [
+        getattr(find_leading_verb(line), "verb", None) for line in ("PAUSE n1", " “cut n1 | n2”", "pauses", "  ")
+    ] == [
         "pause",
         "cut",
         None,

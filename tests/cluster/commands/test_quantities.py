@@ -13,12 +13,12 @@ _FAR = 10**15
 
 @given(st.integers(-_FAR, _FAR))
 def test_durations_round_trip(duration_us: int) -> None:
-    assert q.read_duration(q.write_duration(duration_us)) == duration_us
+    assert q.parse_duration(q.format_exact_duration(duration_us)) == duration_us
 
 
 @given(st.floats(0, 1))
 def test_shares_round_trip(chance: float) -> None:
-    assert q.read_percent(q.write_percent(chance)) == chance
+    assert q.parse_percent(q.format_percent(chance)) == chance
 
 
 @given(st.integers(1, _FAR))
@@ -28,7 +28,7 @@ def test_rates_round_trip(bytes_per_s: int) -> None:
 
 @given(st.floats(0, 1e17))
 def test_numbers_round_trip(value: float) -> None:
-    assert q.read_number(q.write_number(value)) == value
+    assert q.parse_number(q.format_number(value)) == value
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_numbers_round_trip(value: float) -> None:
     ],
 )
 def test_duration_units_are_parsed(text: str, us: int) -> None:
-    assert q.read_duration(text) == us
+    assert q.parse_duration(text) == us
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_duration_units_are_parsed(text: str, us: int) -> None:
     ],
 )
 def test_invalid_duration(text: str) -> None:
-    assert q.read_duration(text) is None
+    assert q.parse_duration(text) is None
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def test_invalid_duration(text: str) -> None:
     ],
 )
 def test_common_duration_spellings(text: str, us: int) -> None:
-    assert q.read_duration(text) == us
+    assert q.parse_duration(text) == us
 
 
 @pytest.mark.parametrize(
@@ -164,7 +164,7 @@ def test_released_rate_spellings_mean_bytes_except_bps(
     ("text", "share"), [("20 %", 0.2), ("20\u00a0%", 0.2), ("0,5%", 0.005), ("20 percent", 0.2), ("20％", 0.2)]
 )
 def test_common_share_spellings(text: str, share: float) -> None:
-    assert q.read_percent(text) == share
+    assert q.parse_percent(text) == share
 
 
 @pytest.mark.parametrize(
@@ -186,7 +186,7 @@ def test_common_share_spellings(text: str, share: float) -> None:
     ],
 )
 def test_range_spellings(text: str, found: tuple[int, int] | None) -> None:
-    assert q.read_range(text) == found
+    assert q.parse_range(text) == found
 
 
 @pytest.mark.parametrize(
@@ -203,7 +203,7 @@ def test_range_spellings(text: str, found: tuple[int, int] | None) -> None:
     ],
 )
 def test_operations_per_second(text: str, pace: float | None) -> None:
-    assert q.read_ops_rate(text) == pace
+    assert q.parse_ops_rate(text) == pace
 
 
 @pytest.mark.parametrize(
@@ -227,7 +227,7 @@ def test_ambiguous_input_suggests_both_readings(text: str, ways: tuple[str, ...]
 
 @pytest.mark.parametrize("text", ["", "20", "%", "-1%", "100.1%", "1e1%", "nan%", "9" * 400 + "%"])
 def test_invalid_share(text: str) -> None:
-    assert q.read_percent(text) is None
+    assert q.parse_percent(text) is None
 
 
 @pytest.mark.parametrize("text", ["", "64", "kB/s", "-1kB/s", "64kB/h", "9" * 400 + "MB/s", "64 knots"])
@@ -237,7 +237,7 @@ def test_invalid_rate(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "-1", "+1", "1e3", "inf", "nan", "1_0", "1,500", "9" * 400])
 def test_invalid_number(text: str) -> None:
-    assert q.read_number(text) is None
+    assert q.parse_number(text) is None
 
 
 @pytest.mark.parametrize(
@@ -253,4 +253,4 @@ def test_invalid_number(text: str) -> None:
     ],
 )
 def test_duration_is_formatted_compactly(us: int, text: str) -> None:
-    assert q.write_duration(us) == text
+    assert q.format_exact_duration(us) == text

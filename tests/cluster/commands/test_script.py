@@ -181,8 +181,8 @@ def test_currently_empty_role_is_not_an_error() -> None:
 def test_repeat_is_one_command_starting_at_zero_or_its_time() -> None:
     pause = m.Pause(targets=("any",), for_us=1_000_000)
     assert parse_script("at 3 every 5s for 30s pause any 1s\nevery 10s expect leader within 2s") == [
-        (0, m.Every(every_us=10_000_000, command=m.Expect(condition="leader", within_us=2_000_000))),
-        (3_000_000, m.Every(every_us=5_000_000, for_us=30_000_000, command=pause)),
+        (0, m.Repeat(every_us=10_000_000, command=m.Expect(condition="leader", within_us=2_000_000))),
+        (3_000_000, m.Repeat(every_us=5_000_000, for_us=30_000_000, command=pause)),
     ]
 
 

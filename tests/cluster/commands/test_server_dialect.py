@@ -6,12 +6,12 @@ import pytest
 
 from cluster.commands import Roster, complete, parse
 from cluster.commands.completion import verbs_of
-from cluster.commands.dialect import LAB, OWN_LAB, Dialect, incident_dialect, server_dialect
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, incident_dialect, server_dialect
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.model import Crash, Latency, Reject
 from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
-from cluster.faults.leases import LeaseTable
+from cluster.faults.fault_table import FaultTable
 
 SERVERS = server_dialect({"main-db": ("n1",), "sentinel1": ("n2",), "sentinel2": ("n3",), "sentinel": ("n2", "n3")})
 NODES = ("n1", "n2", "n3")
@@ -50,7 +50,7 @@ def test_unsupported_command_is_explained(text: str) -> None:
     assert not isinstance(raised.value, UnknownVerb)
 
 
-@pytest.mark.parametrize("dialect", [LAB, OWN_LAB, incident_dialect(("n1", "n2"), {})])
+@pytest.mark.parametrize("dialect", [LAB, USER_NODE_LAB, incident_dialect(("n1", "n2"), {})])
 def test_reject_needs_a_server_file(dialect: Dialect) -> None:
     with pytest.raises(UsageError) as raised:
         parse("reject n1 | n2", dialect)
@@ -65,13 +65,13 @@ def test_completion_offers_reject_and_server_names() -> None:
 
 
 def test_reject_overrides_a_partition_until_its_lease_ends() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     command = parse("reject leader | sentinel1 for 3s", SERVERS).resolved(ROSTER)
     assert command == Reject(sides=(("n1",), ("n2",)), for_us=3_000_000)
-    reject = leases.grant(command, ROSTER, "", "test", 0)
-    leases.grant(parse("isolate n1", SERVERS), ROSTER, "", "test", 0)
+    reject = leases.add(command, ROSTER, "", "test", 0)
+    leases.add(parse("isolate n1", SERVERS), ROSTER, "", "test", 0)
     assert reject.kind == "reject"
-    assert {(link.source, link.target): link.lease for link in leases.plan().links if link.reject} == {
+    assert {(link.source, link.target): link.fault_id for link in leases.plan().links if link.reject} == {
         ("n1", "n2"): reject.id,
         ("n2", "n1"): reject.id,
     }

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from cluster.commands import model, parse
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import (
     Tuning,
     attributes_changed_by,
@@ -35,7 +35,7 @@ def test_spelling_variants_give_the_same_command(text):
     assert parse(text) == model.Tune((("acceptable-pause", "1.5s"),))
 
 
-@pytest.mark.parametrize("field", TUNABLE_FIELDS.values(), ids=TUNABLE_FIELDS)
+@pytest.mark.parametrize("field", TUNABLE_PARAMETERS.values(), ids=TUNABLE_PARAMETERS)
 @pytest.mark.parametrize(
     "value", ["", "nan", "inf", "-1", "-1s", "1e999", "9" * 500, "9999h", "phi"], ids=lambda v: v[:6]
 )
@@ -48,7 +48,7 @@ def test_invalid_value_gets_one_short_line_with_the_valid_values(field, value):
 
 @pytest.mark.parametrize("text", ["treshold=8", "=8", "threshold", ""])
 def test_unknown_field_lists_the_fields(text):
-    with pytest.raises(UsageError, match=", ".join(TUNABLE_FIELDS)):
+    with pytest.raises(UsageError, match=", ".join(TUNABLE_PARAMETERS)):
         parse_assignment(text)
 
 
@@ -70,13 +70,13 @@ def test_limits_are_inclusive(field, accepted, rejected):
             with_tuning(Policy(), [(field, value)])
 
 
-@pytest.mark.parametrize("field", TUNABLE_FIELDS.values(), ids=TUNABLE_FIELDS)
+@pytest.mark.parametrize("field", TUNABLE_PARAMETERS.values(), ids=TUNABLE_PARAMETERS)
 def test_change_affects_exactly_the_declared_settings(field):
     changes = [(field.name, field.examples[-1])]
     before, after = Policy(), with_tuning(Policy(), changes)
     old, new = (asdict(policy.gossip) | asdict(policy.detect) for policy in (before, after))
     assert {name for name in old if old[name] != new[name]} == set(attributes_changed_by(changes))
-    assert Tuning.from_policy(before).changed_fields(Tuning.from_policy(after)) == (field.name,)
+    assert Tuning.from_policy(before).changed_parameters(Tuning.from_policy(after)) == (field.name,)
     assert Tuning.from_policy(after).format_value(field.name) == field.examples[-1]
 
 

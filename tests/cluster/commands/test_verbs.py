@@ -12,7 +12,7 @@ from cluster.commands.completion import complete
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import BY_NAME, VERBS
+from cluster.commands.verbs import BY_STORED_NAME, VERBS
 
 ROSTER = Roster(nodes=("n1", "n2", "n3"), voters=("n1", "n2", "n3"), leader="n1", faults=(4,))
 PROMISED = [
@@ -56,7 +56,7 @@ PROMISED = [
 
 def test_table_has_the_documented_verbs() -> None:
     assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
-    assert BY_NAME.keys() == {*PROMISED, "reject"}
+    assert BY_STORED_NAME.keys() == {*PROMISED, "reject"}
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.verb)
@@ -83,11 +83,11 @@ class TestEveryVerb:
         if verb.lasts:
             command = parse(f"{re.sub(r' for .*| 2s$', '', verb.example)} for 7s")
             assert isinstance(command, model.Fault)
-            assert model.lasting(command) == 7_000_000
+            assert model.active_duration_us(command) == 7_000_000
 
 
 def test_fault_without_a_duration_expires_by_default() -> None:
     for kind in get_args(model.Fault):
         assert "for_us" in kind.__struct_fields__
-    assert model.lasting(model.Pause(targets=("n1",))) == 10_000_000
-    assert model.lasting(model.Crash(targets=("n1",))) == 600_000_000
+    assert model.active_duration_us(model.Pause(targets=("n1",))) == 10_000_000
+    assert model.active_duration_us(model.Crash(targets=("n1",))) == 600_000_000

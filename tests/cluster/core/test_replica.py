@@ -9,15 +9,15 @@ import pytest
 
 from cluster.core.effects import (
     AppliedDigest,
+    ClientBatch,
+    EmitEvent,
     FromClient,
-    FromClients,
     FromGossip,
     FromPeer,
     LeaderCommitted,
-    Order,
+    OperatorCommand,
     ReplicaEvent,
     ReplicaInput,
-    Report,
     RumourReceived,
     SendGossip,
     SendPeer,
@@ -30,7 +30,7 @@ from cluster.core.kv.store import DIGEST_INTERVAL_ENTRIES
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.machine import APPLY_ENTRIES_MAX
 from cluster.core.raft.messages import AppendEntries, Entry, EntryKind, HardState, RaftMessage
-from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
+from cluster.core.raft.ready import Persist, Persisted, ProcessResumed, RoleChanged, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import KEY_BYTES_MAX, MS, PENDING_PROPOSALS_MAX, SECOND, Micros, NodeId, Role
 
@@ -78,7 +78,7 @@ class Lab:
                 case SendReply(token, reply):
                     assert token not in self.answers, f"token {token} is answered twice"
                     self.answers[token] = reply
-                case Report(event):
+                case EmitEvent(event):
                     self.reports[name].append(event)
 
     def _persist(self, name: NodeId, write: Persist) -> None:
@@ -87,8 +87,8 @@ class Lab:
         if write.truncate_from is not None:
             del self.entries[name][write.truncate_from - 1 :]
         self.entries[name].extend(write.entries)
-        if write.hard is not None:
-            self.hard[name] = write.hard
+        if write.hard_state is not None:
+            self.hard[name] = write.hard_state
         self.handle(name, Persisted(write.token))
 
     def deliver(self) -> None:
@@ -170,7 +170,7 @@ def test_a_batch_becomes_one_write_and_one_round(lab: Lab) -> None:
     leader = lab.leader
     writes = [FromClient(token, Put(f"k{token}", "v")) for token in range(1000, 1100)]
     reads = [FromClient(token, Get("k1000")) for token in range(2000, 2100)]
-    lab.handle(leader, FromClients((*writes, *reads)))
+    lab.handle(leader, ClientBatch((*writes, *reads)))
     appends = [message for _, _, message, raft in lab.queue if raft]
     # One message with the writes to each follower, and one broadcast for the reads.
     assert len(appends) == 4
@@ -189,7 +189,7 @@ def test_proposals_beyond_the_limit_are_rejected_as_overloaded(lab: Lab) -> None
     lab.cut = {leader}
     writes = tuple(FromClient(token, Put("k", "v")) for token in range(1, PENDING_PROPOSALS_MAX + 3))
     lab.token = len(writes)
-    lab.handle(leader, FromClients(writes))
+    lab.handle(leader, ClientBatch(writes))
     assert [(token, reply.error) for token, reply in lab.answers.items()] == [
         (PENDING_PROPOSALS_MAX + 1, "overloaded"),
         (PENDING_PROPOSALS_MAX + 2, "overloaded"),
@@ -269,7 +269,7 @@ def test_a_leader_reports_its_commits_and_followers_do_not(lab: Lab) -> None:
 @pytest.mark.parametrize(("election_us", "elected"), [(150 * MS, True), (10 * SECOND, False)])
 def test_new_policy_applies_to_later_timers(lab: Lab, election_us: int, elected: bool) -> None:
     for name in lab.voters:
-        lab.replicas[name].retune(RaftPolicy(election_min_us=election_us, election_max_us=2 * election_us))
+        lab.replicas[name].set_raft_policy(RaftPolicy(election_min_us=election_us, election_max_us=2 * election_us))
     lab.run(200 * MS)  # heartbeats reset every timer
     old = lab.leader
     lab.cut = {old}
@@ -279,13 +279,13 @@ def test_new_policy_applies_to_later_timers(lab: Lab, election_us: int, elected:
 
 def test_transfer_order_moves_leadership(lab: Lab) -> None:
     target = follower(lab)
-    lab.handle(lab.leader, Order("transfer", target))
+    lab.handle(lab.leader, OperatorCommand("transfer", target))
     lab.deliver()
     assert lab.leader == target
 
 
 def test_rumour_reaches_all_nodes_and_records_its_sender(lab: Lab) -> None:
-    lab.handle("n1", Order("rumour", "the bridge is out"))
+    lab.handle("n1", OperatorCommand("rumour", "the bridge is out"))
     lab.run(1 * SECOND)
     for name in lab.names:
         (heard,) = lab.said(name, RumourReceived)
@@ -321,7 +321,7 @@ def test_paused_follower_neither_campaigns_nor_convicts_on_resume(lab: Lab) -> N
     node = follower(lab)
     lab.now += 2 * SECOND
     before = len(lab.reports[node])
-    lab.handle(node, Froze(2 * SECOND))
+    lab.handle(node, ProcessResumed(2 * SECOND))
     lab.handle(node, Tick())
     kinds = {type(event) for event in lab.reports[node][before:]}
     assert not kinds & {RoleChanged, VerdictChanged}
@@ -351,7 +351,7 @@ def test_skipped_write_is_never_acknowledged_after_early_apply() -> None:
     lab.run(1 * SECOND)
     lab.cut = set()
     lab.run(1 * SECOND)
-    lab.handle(lab.leader, Order("transfer", leader))
+    lab.handle(lab.leader, OperatorCommand("transfer", leader))
     lab.deliver()
     assert lab.leader == leader
     # The store applied truncated entries up to index 6. The log is shorter, so these writes reuse those indexes.

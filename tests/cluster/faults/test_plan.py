@@ -112,16 +112,16 @@ def test_per_node_plans_add_up_to_the_whole(leases: list[FaultPlan]) -> None:
 
 
 def test_link_faults_compose() -> None:
-    slow = FaultPlan(links=(LinkFault("n1", "n2", delay_us=80_000, jitter_us=5_000, lease=1),))
-    loss = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, bytes_per_s=900, lease=2),))
-    more = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, delay_us=20_000, bytes_per_s=64_000, lease=3),))
-    cut = FaultPlan(links=(LinkFault("n1", "n2", cut=True, lease=4),))
+    slow = FaultPlan(links=(LinkFault("n1", "n2", delay_us=80_000, jitter_us=5_000, fault_id=1),))
+    loss = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, bytes_per_s=900, fault_id=2),))
+    more = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, delay_us=20_000, bytes_per_s=64_000, fault_id=3),))
+    cut = FaultPlan(links=(LinkFault("n1", "n2", cut=True, fault_id=4),))
     assert compose([slow, loss, more]).links == (
-        LinkFault("n1", "n2", loss=0.75, delay_us=100_000, jitter_us=5_000, bytes_per_s=900, lease=3),
+        LinkFault("n1", "n2", loss=0.75, delay_us=100_000, jitter_us=5_000, bytes_per_s=900, fault_id=3),
     )
-    assert [compose([one, cut]).links[0].lease for one in (slow, loss, more)] == [4, 4, 4]
+    assert [compose([one, cut]).links[0].fault_id for one in (slow, loss, more)] == [4, 4, 4]
     assert [compose([cut, one]).links[0].cut for one in (slow, loss, more)] == [True, True, True]
-    assert compose([slow, loss]).links[0].lease == 2  # a drop is attributed to the loss, not to the delay
+    assert compose([slow, loss]).links[0].fault_id == 2  # a drop is attributed to the loss, not to the delay
 
 
 def test_worst_disk_fault_wins_and_clock_skews_add_up() -> None:
@@ -142,13 +142,13 @@ def test_no_faults_give_an_empty_plan() -> None:
 
 
 def test_partition_drops_everything_and_is_attributed() -> None:
-    decision = decide(LinkFault("n1", "n2", cut=True, duplicate=1.0, delay_us=5, lease=6), 100, random.Random(1))
+    decision = decide(LinkFault("n1", "n2", cut=True, duplicate=1.0, delay_us=5, fault_id=6), 100, random.Random(1))
     assert (decision.delays_us, decision.fault_id) == ((), 6)
 
 
 def test_loss_and_duplication_match_their_probabilities() -> None:
     rng = random.Random(2)
-    fault = LinkFault("n1", "n2", loss=0.2, duplicate=0.5, lease=3)
+    fault = LinkFault("n1", "n2", loss=0.2, duplicate=0.5, fault_id=3)
     copies = [len(decide(fault, 100, rng).delays_us) for _ in range(20_000)]
     # 20 % are lost, and half of the rest are duplicated. Six sigma for this many samples is under 0.02.
     assert copies.count(0) / len(copies) == pytest.approx(0.2, abs=0.02)

@@ -11,7 +11,7 @@ from cluster.maelstrom import control
 from cluster.maelstrom.engine import Engine
 from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesLogged
 
 
@@ -34,10 +34,10 @@ class Harness:
 
     def __init__(self, create_node=lambda: acknowledge_setup, nodes=3, clients=3, seed=1, **options):
         self.names = tuple(f"n{number}" for number in range(nodes))
-        self.options = OwnSpec(command=(b"node",), **options)
+        self.options = UserNodeOptions(command=(b"node",), **options)
         self.clock = Clock()
         self.clock.lab_us = self.clock.machine_us = SECOND
-        spec = control.RouterSpec(own=self.options, nodes=self.names, clients=clients, seed=seed)
+        spec = control.RouterSpec(options=self.options, nodes=self.names, clients=clients, seed=seed)
         self.engine = Engine(spec, self.clock, lambda name: random.Random(f"{seed} {name}"))
         self.nodes = {name: create_node() for name in self.names}
         self.not_reading = set()
@@ -95,7 +95,7 @@ class Harness:
         raise AssertionError(f"no response to {text}")
 
     def set_faults(self, *pairs, **fault):
-        self.engine.network.set_plan(FaultPlan(links=tuple(LinkFault(*pair, lease=7, **fault) for pair in pairs)))
+        self.engine.network.set_plan(FaultPlan(links=tuple(LinkFault(*pair, fault_id=7, **fault) for pair in pairs)))
 
     def bodies(self, node):
         return [json.loads(line)["body"] for line in self.received[node]]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
@@ -108,11 +108,13 @@ def test_response_to_send_is_not_a_violation():
     assert not lab.problems
 
 
-@pytest.mark.parametrize("verb", [*user_nodes.OWN_VERBS, user_nodes.DUPLICATE], ids=lambda verb: verb.verb)
+@pytest.mark.parametrize(
+    "verb", [*user_nodes.USER_NODE_VERBS, user_nodes.DUPLICATE_MESSAGE_VERB], ids=lambda verb: verb.verb
+)
 def test_example_round_trips(verb):
-    command = parse(verb.example, OWN_LAB)
+    command = parse(verb.example, USER_NODE_LAB)
     assert command.canonical() == verb.example
-    assert parse(f"every 1s {verb.example}", OWN_LAB).command == command
+    assert parse(f"every 1s {verb.example}", USER_NODE_LAB).command == command
 
 
 @pytest.mark.parametrize(
@@ -120,11 +122,11 @@ def test_example_round_trips(verb):
 )
 def test_invalid_or_built_in_command_is_rejected(text):
     with pytest.raises(UsageError):
-        parse(text, OWN_LAB)
+        parse(text, USER_NODE_LAB)
 
 
 @pytest.mark.parametrize("text", ["crash n0", "crash n0-n2", "hold vote", "finish"])
 def test_built_in_lab_rejects_the_own_dialect(text):
-    parse(text, OWN_LAB)
+    parse(text, USER_NODE_LAB)
     with pytest.raises(UsageError):
         parse(text)

@@ -7,10 +7,10 @@ import json
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.maelstrom.control import Severity
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.message import LineSplitter
 from cluster.maelstrom.network import INBOX_MESSAGES_MAX, STALL_TIMEOUT_US
-from cluster.telemetry.traffic import DELIVERED, DROPPED
+from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED
 from tests.cluster.maelstrom.harness import Harness
 
 PING = json.dumps({"src": "n0", "dest": "n1", "body": {"type": "ping"}}).encode()
@@ -46,7 +46,7 @@ def test_partition_drops_a_message_in_flight():
     lab.set_faults(("n0", "n1"), cut=True)
     lab.run(SECOND)
     (record,) = [record for record in lab.records().values() if record.type == "ping"]
-    assert (record.state, record.reason, record.fault) == (DROPPED, "partition", 7)
+    assert (record.state, record.reason, record.fault) == (MESSAGE_DROPPED, "partition", 7)
 
 
 def test_constant_latency_keeps_order():
@@ -81,7 +81,7 @@ def test_full_queue_throttles_the_sender_until_the_receiver_reads():
     lab.write_lines("n0", *[PING] * (INBOX_MESSAGES_MAX + 1))
     lab.run(10 * MS)
     assert list(lab.engine.network.throttled) == ["n0"]
-    assert [(problem.node, problem.severity) for problem in lab.problems] == [("n0", Severity.WARNING)]
+    assert [(problem.node, problem.severity) for problem in lab.problems] == [("n0", ProblemKind.WARNING)]
     lab.not_reading.clear()
     lab.settle()
     assert not lab.engine.network.throttled
@@ -121,7 +121,7 @@ def test_bad_output_is_a_violation_and_routing_continues(line, cause):
     lab = Harness()
     lab.write_lines("n0", line, PING)
     (problem,) = lab.problems
-    assert (problem.node, problem.severity) == ("n0", Severity.VIOLATION)
+    assert (problem.node, problem.severity) == ("n0", ProblemKind.VIOLATION)
     assert cause in problem.text
     assert lab.received["n1"] == [PING]
 
@@ -149,7 +149,7 @@ def test_cause_is_the_request_the_preceding_input_or_a_timer():
     lab.write("n1", "n0", {"type": "answer", "in_reply_to": 1})
     records = {record.type: record for record in lab.records().values()}
     ask = records["ask"]
-    assert (ask.cause_kind, ask.state) == ("timer", DELIVERED)
+    assert (ask.cause_kind, ask.state) == ("timer", MESSAGE_DELIVERED)
     assert (records["relay"].cause_kind, records["relay"].cause) == ("input", ask.id)
     assert (records["answer"].cause_kind, records["answer"].cause) == ("request", ask.id)
 

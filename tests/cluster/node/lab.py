@@ -18,7 +18,7 @@ from cluster.faults.plan import FaultPlan
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.node import Node
-from cluster.telemetry.control import Batch, Hello, NodeOrder, SetPlan
+from cluster.telemetry.control import Hello, NodeEventBatch, NodeRequest, SetFaultPlan
 from cluster.telemetry.events import NodeState, RoleReported
 from cluster.telemetry.specs import NodeSpec
 
@@ -85,14 +85,14 @@ class Supervisor:
     def hang_up(self, node: NodeId) -> None:
         self.lines.pop(node).transport.abort()
 
-    def tell(self, node: NodeId, message: SetPlan | NodeOrder) -> None:
+    def tell(self, node: NodeId, message: SetFaultPlan | NodeRequest) -> None:
         self.lines[node].transport.write(wire.CONTROL.encode(message))
 
     async def plan(self, plan: FaultPlan) -> None:
         """Send a fault plan to every node and wait until all have acknowledged it."""
         since = len(self.events)
         for node in self.lines:
-            self.tell(node, SetPlan(plan))
+            self.tell(node, SetFaultPlan(plan))
         for node in list(self.lines):
             await self.wait_for_event(
                 "fault-ack", lambda e, n=node: e.node == n and e.version == plan.version, since=since
@@ -121,7 +121,7 @@ class Supervisor:
         if isinstance(message, Hello):
             self.hellos.append(message)
             self.lines[message.name] = line
-        elif isinstance(message, Batch):
+        elif isinstance(message, NodeEventBatch):
             self.events += message.events
         news, self._news = self._news, asyncio.get_running_loop().create_future()
         news.set_result(None)
@@ -135,7 +135,7 @@ def specs(run_dir: Path, count: int, voters: int | None = None, policy: Policy |
         node: NodeSpec(
             node=node,
             epoch=1,
-            members=members,
+            ports=members,
             voters=tuple(nodes[: voters or count]),
             policy=policy or Policy(),
             secret=SECRET,

@@ -8,7 +8,7 @@ from typing import Any, cast
 import pytest
 
 from cluster.causes.lab.breakpoints import parse_breakpoints
-from cluster.core.effects import FromPeer, Order
+from cluster.core.effects import FromPeer, OperatorCommand
 from cluster.core.raft.messages import AppendEntries, RequestVote
 from cluster.core.raft.ready import Persisted
 from cluster.node.breakpoints import BreakpointHit, BreakpointInbox
@@ -52,7 +52,7 @@ def _filled(*texts: str) -> Bench:
 def test_earlier_messages_are_delivered_and_later_ones_wait_in_order() -> None:
     bench = _filled("RequestVote with term > 1")
     *before, caught = bench.taken()
-    assert before == [Persisted(7), Order("rumour", "hello"), BEAT]
+    assert before == [Persisted(7), OperatorCommand("rumour", "hello"), BEAT]
     assert (caught.node, caught.version, caught.sender, caught.message) == ("n1", 3, "n3", ASKS)
     assert bench.traps.is_stopped
     bench.traps.resume(drop_message=False)

@@ -16,7 +16,7 @@ from cluster.net.framing import FrameSplitter
 from cluster.node import control as control_module
 from cluster.node.control import ControlLink, connect
 from cluster.node.errors import SupervisorUnreachable
-from cluster.telemetry.control import Batch, Goodbye, Hello, NodeOrder, SetPlan
+from cluster.telemetry.control import Goodbye, Hello, NodeEventBatch, NodeRequest, SetFaultPlan
 from cluster.telemetry.events import LeaderCommit, NodeState, TelemetryLost
 from tests.cluster.node.lab import Supervisor
 
@@ -25,12 +25,12 @@ class CallbackRecorder:
     """Records the callbacks of a node's control link."""
 
     def __init__(self) -> None:
-        self.orders: list[SetPlan | NodeOrder] = []
+        self.orders: list[SetFaultPlan | NodeRequest] = []
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self.news = asyncio.Event()
         self.link = ControlLink("n1", self._obey, self.ended.set_result)
 
-    def _obey(self, message: SetPlan | NodeOrder) -> None:
+    def _obey(self, message: SetFaultPlan | NodeRequest) -> None:
         self.orders.append(message)
         self.news.set()
 
@@ -65,13 +65,13 @@ async def test_commands_are_delivered(ears: CallbackRecorder, supervisor: Superv
     ears.link.queue_event(commit(1))
     ears.link.flush()
     await supervisor.wait_for_event("lcommit")
-    supervisor.tell("n1", SetPlan(FaultPlan(4)))
-    supervisor.tell("n1", NodeOrder("transfer", "n2"))
+    supervisor.tell("n1", SetFaultPlan(FaultPlan(4)))
+    supervisor.tell("n1", NodeRequest("transfer", "n2"))
     async with asyncio.timeout(10):
         while len(ears.orders) < 2:
             ears.news.clear()
             await ears.news.wait()
-    assert ears.orders == [SetPlan(FaultPlan(4)), NodeOrder("transfer", "n2")]
+    assert ears.orders == [SetFaultPlan(FaultPlan(4)), NodeRequest("transfer", "n2")]
 
 
 async def test_eof_ends_the_link(ears: CallbackRecorder, supervisor: Supervisor) -> None:
@@ -107,7 +107,7 @@ class Wire:
     def write(self, data: bytes) -> None:
         for body in self._splitter.feed(data):
             batch = wire.CONTROL.decode_body(body)
-            assert isinstance(batch, Batch)
+            assert isinstance(batch, NodeEventBatch)
             self.events += batch.events
 
     def set_write_buffer_limits(self, high: int) -> None: ...
@@ -165,5 +165,5 @@ async def test_dropped_safety_events_are_reported_at_the_gap(
 
 
 def test_every_node_event_fits_in_a_batch() -> None:
-    batch = Batch((commit(1), state("n1", 5)))
-    assert msgspec.msgpack.decode(msgspec.msgpack.encode(batch), type=Batch) == batch
+    batch = NodeEventBatch((commit(1), state("n1", 5)))
+    assert msgspec.msgpack.decode(msgspec.msgpack.encode(batch), type=NodeEventBatch) == batch

@@ -118,7 +118,9 @@ def test_empty_new_segment_may_be_the_last(data: Path, monkeypatch: pytest.Monke
 @pytest.mark.parametrize("stride", exhaustive_except([9, 1], [9]))
 def test_entries_lost_to_truncation_are_reported_after_salvage(data: Path, nodes: tuple[str, ...], stride: int) -> None:
     """If all logs are truncated, only the previous lab knows what was committed."""
-    before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
+    before = msgspec.structs.replace(
+        lab_opened(), previous_commit_index=COUNT - 1, previous_commit_term=ENTRIES[-1].term
+    )
     whole = {
         segment_files.list_segments(data / node)[-1]: segment_files.list_segments(data / node)[-1].read_bytes()
         for node in nodes

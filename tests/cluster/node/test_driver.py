@@ -10,12 +10,21 @@ from typing import Any
 import pytest
 
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
-from cluster.core.effects import Effect, FromPeer, Order, ReplicaInput, Report, SendGossip, SendPeer, SendReply
+from cluster.core.effects import (
+    Effect,
+    EmitEvent,
+    FromPeer,
+    OperatorCommand,
+    ReplicaInput,
+    SendGossip,
+    SendPeer,
+    SendReply,
+)
 from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.gossip.messages import Syn
 from cluster.core.kv.ops import Reply
 from cluster.core.raft.messages import TimeoutNow
-from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
+from cluster.core.raft.ready import Persist, Persisted, ProcessResumed, RoleChanged, Tick
 from cluster.core.types import MS, SECOND, Micros, Role
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.node import driver as driver_module
@@ -43,7 +52,7 @@ class Script:
         self.news = asyncio.Event()
 
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
-        if isinstance(input, Order) and self.refusal is not None:
+        if isinstance(input, OperatorCommand) and self.refusal is not None:
             raise self.refusal
         self.inputs.append(input)
         self.times.append(now)
@@ -151,7 +160,7 @@ async def test_pause_is_reported_to_the_replica_first(bench: Bench) -> None:
     bench.replica.due = START + 150 * MS
     bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=2 * SECOND)
-    assert bench.replica.inputs == [Froze(2 * SECOND), FromPeer("n2", TimeoutNow(1)), Tick()]
+    assert bench.replica.inputs == [ProcessResumed(2 * SECOND), FromPeer("n2", TimeoutNow(1)), Tick()]
     assert bench.did(ClockGap) == [ClockGap("n1", START + 2 * SECOND, 2 * SECOND)]
 
 
@@ -211,7 +220,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
     bench.replica.effects = [
         persist,
         SendPeer("n2", TimeoutNow(2)),
-        Report(RoleChanged(Role.LEADER, 2, "n1", "elected")),
+        EmitEvent(RoleChanged(Role.LEADER, 2, "n1", "elected")),
         SendGossip("n2", Syn(())),
         SendReply(99, Reply("ok")),
     ]
@@ -280,7 +289,7 @@ async def test_caller_waiting_for_a_command_gets_a_response(
     bench.driver.inbox.add_operator_command("add", "n4", 5)
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]
-    assert bench.replica.inputs == ([] if refusal else [Order("add", "n4")])
+    assert bench.replica.inputs == ([] if refusal else [OperatorCommand("add", "n4")])
     bench.driver.inbox.add_operator_command("rumour", "x")  # no caller is waiting
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]

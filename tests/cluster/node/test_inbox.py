@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.core.effects import FromClient, FromClients, FromPeer, Order
+from cluster.core.effects import ClientBatch, FromClient, FromPeer, OperatorCommand
 from cluster.core.kv.ops import Get
 from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Persisted
@@ -26,9 +26,9 @@ def test_step_takes_disk_completions_first_and_requests_as_one_batch(inbox: Inbo
     inbox.mark_durable(7)
     disk, order, peer, clients = inbox.take()
     assert disk == Persisted(7)
-    assert order == Order("transfer", "n2")
+    assert order == OperatorCommand("transfer", "n2")
     assert peer == FromPeer("n2", TimeoutNow(1))
-    assert isinstance(clients, FromClients)
+    assert isinstance(clients, ClientBatch)
     assert [each.token for each in clients.requests] == [1, 2]
     assert len(inbox) == 0
     assert inbox.take() == []

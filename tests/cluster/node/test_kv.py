@@ -21,7 +21,7 @@ TRIO = ["n1", "n2", "n3"]
 @contextlib.asynccontextmanager
 async def program(nodes: Nodes, policy: ClientPolicy = ClientPolicy()) -> AsyncIterator[KeyValueClient]:
     spec = nodes.specs["n1"]
-    route = Router("c1", spec.members, spec.voters, spec.secret, random.Random(5))
+    route = Router("c1", spec.ports, spec.voters, spec.secret, random.Random(5))
     yield KeyValueClient(route, policy, 5 * SECOND)
     route.close()
 

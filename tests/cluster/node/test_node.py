@@ -10,13 +10,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.core.effects import Effect, Order, ReplicaInput
+from cluster.core.effects import Effect, OperatorCommand, ReplicaInput
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK
-from cluster.telemetry.control import NodeOrder
+from cluster.telemetry.control import NodeRequest
 from cluster.workload.connection import Connection
 from tests.cluster.node.lab import Nodes, Supervisor, poll_until
 from tests.marks import interpreted
@@ -27,7 +27,7 @@ TRIO = ["n1", "n2", "n3"]
 @contextlib.contextmanager
 def client_of(nodes: Nodes, node: NodeId) -> Iterator[Connection]:
     spec = nodes.specs[node]
-    client = Connection("c1", spec.members[node], spec.secret)
+    client = Connection("c1", spec.ports[node], spec.secret)
     yield client
     client.close()
 
@@ -50,7 +50,7 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
         assert (ready.epoch, ready.recovered) == (1, 0)
         state = await supervisor.state(lambda s, n=node: s.node == n and s.applied >= 2)
         assert state.leader == leader.node
-        assert len(state.beliefs) == 2
+        assert len(state.peer_statuses) == 2
         assert state.rtt
         assert state.cpu_us > 0
 
@@ -177,7 +177,7 @@ async def test_older_plan_is_ignored(trio: Nodes, supervisor: Supervisor) -> Non
 
 async def test_rumour_reaches_every_node(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
-    supervisor.tell("n1", NodeOrder("rumour", "the coffee is ready"))
+    supervisor.tell("n1", NodeRequest("rumour", "the coffee is ready"))
     for node in TRIO:
         heard = await supervisor.wait_for_event("rumour", lambda e, n=node: e.node == n)
         assert (heard.origin, heard.text) == ("n1", "the coffee is ready")
@@ -191,12 +191,12 @@ async def test_rejected_command_causes_a_warning_not_a_crash(trio: Nodes, superv
     handle = driver._replica.handle
 
     def refuse(input: ReplicaInput, now: Micros) -> list[Effect]:
-        if isinstance(input, Order):
+        if isinstance(input, OperatorCommand):
             raise UsageError("no room")
         return handle(input, now)
 
     driver._replica.handle = refuse  # type: ignore[method-assign]
-    supervisor.tell("n1", NodeOrder("rumour", "x"))
+    supervisor.tell("n1", NodeRequest("rumour", "x"))
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == "n1")
     assert complaint.message == "rumour rejected: no room"
     await supervisor.state(lambda s: s.node == "n1" and s.leader is not None)
@@ -206,7 +206,7 @@ async def test_leadership_is_transferred_on_command(trio: Nodes, supervisor: Sup
     old = await supervisor.leader(TRIO)
     target = next(node for node in TRIO if node != old.node)
     await supervisor.state(lambda s: s.node == old.node and s.commit >= 1)
-    supervisor.tell(old.node, NodeOrder("transfer", target))
+    supervisor.tell(old.node, NodeRequest("transfer", target))
     await supervisor.leader([target])
 
 
@@ -229,7 +229,7 @@ async def test_full_disk_stops_the_node_and_is_reported(trio: Nodes, supervisor:
     os.dup2(full, storage._segments._tail.fd)
     os.close(full)
     supervisor.tell(
-        old, NodeOrder("transfer", next(node for node in TRIO if node != old))
+        old, NodeRequest("transfer", next(node for node in TRIO if node != old))
     )  # the new term must be persisted
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == old)

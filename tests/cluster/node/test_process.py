@@ -63,7 +63,7 @@ async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Superv
     spec = specs(run_dir, 1)["n1"]
     process = processes.start(spec)
     await supervisor.leader(["n1"])
-    client = Connection("c1", spec.members["n1"], spec.secret)
+    client = Connection("c1", spec.ports["n1"], spec.secret)
     for number in range(3):
         assert (await client.request(Put("k", str(number)), 5 * SECOND)).outcome == "ok"
     client.close()
@@ -126,7 +126,7 @@ async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Su
         process = processes.start(msgspec.structs.replace(spec, epoch=epoch))
         since = len(supervisor.events)
         await supervisor.wait_for_event("role", lambda e: e.role == "leader", since)
-        client = Connection("c1", spec.members["n1"], spec.secret)
+        client = Connection("c1", spec.ports["n1"], spec.secret)
         for key, value in acked.items():
             assert (await client.request(Get(key), 5 * SECOND)).value == value
         batch = {f"{epoch}/{number}": f"{epoch}.{number}" for number in range(40)}

@@ -15,8 +15,8 @@ from cluster.net.wire import PEER
 from cluster.node.fault_shim import FaultShim
 from cluster.node.recorder import NodeTurnRecorder
 from cluster.node.transport import Transport
-from cluster.telemetry.gossip_trace import SNAPSHOT_ROUNDS
-from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.gossip_trace import FULL_REPORT_INTERVAL_ROUNDS
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 
 BEAT, ANSWER = AppendEntries(1, 0, 0, (), 0, 1), AppendEntriesResponse(1, True, 0, 0, 0, 1)
@@ -28,13 +28,13 @@ def new_replica():
 
 async def test_whole_state_is_repeated_so_that_a_reader_recovers_from_dropped_reports():
     batches = []
-    recorder = NodeTurnRecorder(new_replica(), cast(Transport, None), batches.append, 0, RECORD)
-    for round_number in range(1, 2 * SNAPSHOT_ROUNDS + 1):
+    recorder = NodeTurnRecorder(new_replica(), cast(Transport, None), batches.append, 0, TRACE_STARTED)
+    for round_number in range(1, 2 * FULL_REPORT_INTERVAL_ROUNDS + 1):
         recorder.handle(Tick(), round_number * Policy().gossip.interval_us)
     recorder.flush()
     turns = decode_turn_reports(batches[0])
     complete = [turn for turn in turns if any(getattr(report, "is_complete", False) for report in turn.events)]
-    assert [turns.index(turn) for turn in complete] == [0, SNAPSHOT_ROUNDS, 2 * SNAPSHOT_ROUNDS]
+    assert [turns.index(turn) for turn in complete] == [0, FULL_REPORT_INTERVAL_ROUNDS, 2 * FULL_REPORT_INTERVAL_ROUNDS]
     assert all(turn.raft_state for turn in complete), "a non-voter's fields never change, but must be repeated too"
 
 
@@ -43,7 +43,7 @@ async def test_duplicated_message_is_recorded_twice() -> None:
     effects = [SendPeer("n2", ANSWER), SendPeer("n3", ANSWER)]
     replica = new_replica()
     replica.handle = lambda input, now: effects
-    recorder = NodeTurnRecorder(replica, cast(Transport, None), batches.append, 0, RECORD)
+    recorder = NodeTurnRecorder(replica, cast(Transport, None), batches.append, 0, TRACE_STARTED)
     shim = FaultShim("n1", random.Random(1))
     shim.on_duplicate = recorder.record_duplicate
     shim.apply(FaultPlan(1, (LinkFault("n1", "n2", duplicate=1.0),)), 0)

@@ -80,7 +80,7 @@ def test_oom_kill_is_distinguished_from_other_kills(tmp_path: Path) -> None:
 
 async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
     async with fake_lab(tmp_path) as lab:
-        lab.lab.members.start_clients("started")
+        lab.lab.launcher.start_clients("started")
         lab.order("crash n1,n2")
         lab.order("restart n1")
         assert lab.event_hub.view.exits == ()

@@ -23,9 +23,12 @@ from tests.cluster.proxy.network import is_silent, process_group_holding, receiv
 
 pytestmark = pytest.mark.processes
 
-FORWARD_CUT = LinkFault("n1", "n2", cut=True, lease=7)
-BACKWARD_CUT = LinkFault("n2", "n1", cut=True, lease=7)
-REJECT = (LinkFault("n1", "n2", cut=True, reject=True, lease=8), LinkFault("n2", "n1", cut=True, reject=True, lease=8))
+FORWARD_CUT = LinkFault("n1", "n2", cut=True, fault_id=7)
+BACKWARD_CUT = LinkFault("n2", "n1", cut=True, fault_id=7)
+REJECT = (
+    LinkFault("n1", "n2", cut=True, reject=True, fault_id=8),
+    LinkFault("n2", "n1", cut=True, reject=True, fault_id=8),
+)
 HOUR_US = 3_600 * SECOND
 
 
@@ -275,10 +278,10 @@ async def test_caller_that_closed_before_the_lookup_bypasses_no_partition_or_lim
 
 
 async def test_overlapping_partitions_are_each_credited_with_the_held_bytes() -> None:
-    second, third, after_heal = (LinkFault("n1", "n2", cut=True, lease=lease) for lease in (8, 9, 10))
+    second, third, after_heal = (LinkFault("n1", "n2", cut=True, fault_id=lease) for lease in (8, 9, 10))
     async with running_network() as network:
         caller, _ = await network.connect("n1")
-        network.set_faults(FORWARD_CUT, second, LinkFault("n3", "n2", cut=True, lease=1))
+        network.set_faults(FORWARD_CUT, second, LinkFault("n3", "n2", cut=True, fault_id=1))
         await send(caller, b"held")
         await until(network.proxy.blocked_by_fault)
         network.set_faults(second, third)

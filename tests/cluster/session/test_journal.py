@@ -12,20 +12,20 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL, encode_event_frames
-from cluster.session.journal import MAGIC, HistoryFile, Journal, check_recording_path
+from cluster.session.journal import CURRENT_HEADER, HistoryFile, Journal, check_recording_path
 from cluster.session.playback import Recording
 from cluster.session.recording_format import with_checksum
-from cluster.telemetry.control import History, TraceBatch
-from cluster.telemetry.events import Event, Heartbeat, PlanChanged
+from cluster.telemetry.control import HistoryBatch, TraceBatch
+from cluster.telemetry.events import Event, FaultPlanChanged, SupervisorTick
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
 
-BEATS: list[Event] = [opened(), *(Heartbeat(at, at) for at in range(1, 1_000))]
+BEATS: list[Event] = [opened(), *(SupervisorTick(at, at) for at in range(1, 1_000))]
 
 
 def _events(path: Path) -> list[Event]:
     recording = Recording(str(path))
-    found = list(recording.events(0, recording.count))
+    found = list(recording.events(0, recording.event_count))
     recording.close()
     return found
 
@@ -49,7 +49,7 @@ def test_events_round_trip_in_order(tmp_path: Path) -> None:
 def test_flush_writes_events_before_close(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(BEATS[0])
-    assert (tmp_path / "a.flt").read_bytes() in (b"", MAGIC)
+    assert (tmp_path / "a.flt").read_bytes() in (b"", CURRENT_HEADER)
     journal.flush()
     assert _events(tmp_path / "a.flt") == BEATS[:1]
     journal.close()
@@ -72,8 +72,8 @@ def test_recording_stops_at_its_size_limit_and_warns_once(tmp_path: Path) -> Non
 def test_large_fault_plans_are_split_across_frames(tmp_path: Path) -> None:
     """A burst of fault plans for 50 nodes exceeds the frame size limit."""
     nodes = [f"n{number}" for number in range(1, 51)]
-    links = tuple(LinkFault(a, b, loss=0.1, lease=1) for a in nodes for b in nodes if a != b)
-    plans: list[Event] = [PlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
+    links = tuple(LinkFault(a, b, loss=0.1, fault_id=1) for a in nodes for b in nodes if a != b)
+    plans: list[Event] = [FaultPlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(opened())
     for plan in plans:
@@ -178,15 +178,16 @@ def test_older_readers_decode_turn_reports_as_empty_histories(tmp_path: Path) ->
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write_trace_frame(CONTROL.encode(TraceBatch("n1", b"body")))
     journal.close()
-    (body,) = FrameSplitter().feed((tmp_path / "a.flt").read_bytes().removeprefix(MAGIC))
-    assert CONTROL.decode_body(body) == History((), ())
+    (body,) = FrameSplitter().feed((tmp_path / "a.flt").read_bytes().removeprefix(CURRENT_HEADER))
+    assert CONTROL.decode_body(body) == HistoryBatch((), ())
 
 
 def test_turn_reports_in_standalone_frames_are_readable(tmp_path: Path) -> None:
     """Some earlier recordings use this format."""
     told = TraceBatch("n1", b"body")
     (tmp_path / "a.flt").write_bytes(
-        MAGIC + b"".join(with_checksum(frame) for frame in (*encode_event_frames((BEATS[0],)), CONTROL.encode(told)))
+        CURRENT_HEADER
+        + b"".join(with_checksum(frame) for frame in (*encode_event_frames((BEATS[0],)), CONTROL.encode(told)))
     )
     recording = Recording(str(tmp_path / "a.flt"))
     assert (list(recording.trace_batches()), recording.damage_warning) == ([told], "")

@@ -15,10 +15,10 @@ from cluster.core.types import SECOND
 from cluster.faults.plan import FaultPlan
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
-from cluster.session.journal import MAGIC
+from cluster.session.journal import CURRENT_HEADER
 from cluster.session.playback import Playback, Recording
-from cluster.telemetry.control import EventBatch, History, SetRate
-from cluster.telemetry.events import Event, Heartbeat, MembershipReported, NodeAdded, PlanChanged
+from cluster.telemetry.control import EventBatch, HistoryBatch, SetRate
+from cluster.telemetry.events import Event, FaultPlanChanged, MembershipReported, NodeAdded, SupervisorTick
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LogLine
@@ -30,11 +30,11 @@ EVENTS: list[Event] = [
     process("n1", "up", 1_100_000),
     process("n2", "up", 1_200_000),
     role("n1", "leader", 1, 1_300_000),
-    Heartbeat(1_500_000, 1),
+    SupervisorTick(1_500_000, 1),
     process("n2", "paused", 1_400_000),  # a node's event can arrive after a later supervisor event
-    Heartbeat(2_000_000, 2),
+    SupervisorTick(2_000_000, 2),
     process("n2", "up", 2_000_000),
-    Heartbeat(1_900_000, 3),
+    SupervisorTick(1_900_000, 3),
 ]
 FRAMES = [EVENTS[0:2], EVENTS[2:5], EVENTS[5:7], EVENTS[7:9]]
 
@@ -45,7 +45,7 @@ def _frames(batches: list[list[Event]] = FRAMES) -> list[bytes]:
 
 def _file(tmp_path: Path, *parts: bytes) -> str:
     path = tmp_path / "a.flt"
-    path.write_bytes(MAGIC + b"".join(parts))
+    path.write_bytes(CURRENT_HEADER + b"".join(parts))
     return str(path)
 
 
@@ -57,14 +57,14 @@ def tape(tmp_path: Path) -> Iterator[Playback]:
 
 
 def _all(recording: Recording) -> list[Event]:
-    found = list(recording.events(0, recording.count))
+    found = list(recording.events(0, recording.event_count))
     recording.close()
     return found
 
 
 def test_intact_file_has_no_note(tmp_path: Path) -> None:
     recording = Recording(_file(tmp_path, *_frames()))
-    assert (recording.damage_warning, recording.count, recording.began_us, recording.ended_us) == (
+    assert (recording.damage_warning, recording.event_count, recording.began_us, recording.ended_us) == (
         "",
         9,
         1_000_000,
@@ -83,7 +83,8 @@ def test_truncated_file_is_read_up_to_its_last_complete_frame(tmp_path: Path) ->
         cut = (
             ""
             if size == ends[frames]
-            else f"at offset {len(MAGIC) + ends[frames]}: playback stops there ({counts[frames]} events readable)"
+            else f"at offset {len(CURRENT_HEADER) + ends[frames]}: "
+            f"playback stops there ({counts[frames]} events readable)"
         )
         assert recording.damage_warning.endswith(cut)
         assert bool(recording.damage_warning) == bool(cut)
@@ -101,7 +102,7 @@ def test_damaged_frames_are_skipped(tmp_path: Path) -> None:
     rotten = second[:HEADER_BYTES] + b"\xc1" * (len(second) - HEADER_BYTES)
     path = _file(tmp_path, first, rotten, third, rotten, fourth)
     recording = Recording(path)
-    offset = len(MAGIC) + len(first)
+    offset = len(CURRENT_HEADER) + len(first)
     assert (
         recording.damage_warning
         == f"{path}: damaged frames skipped: 2, the first at offset {offset} (6 events readable)"
@@ -114,7 +115,7 @@ def test_damaged_length_loses_only_its_own_frame(tmp_path: Path) -> None:
     for header in (b"\xff\xff\xff\xff", b"\x00\x00\x01\x00", b"\x00\x00\x00\x07"):
         recording = Recording(_file(tmp_path, first, header, second[HEADER_BYTES:], third, fourth))
         assert recording.damage_warning.endswith(
-            f"damaged frames skipped: 1, the first at offset {len(MAGIC + first)} (6 events readable)"
+            f"damaged frames skipped: 1, the first at offset {len(CURRENT_HEADER + first)} (6 events readable)"
         )
         assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
 
@@ -123,7 +124,8 @@ def test_invalid_length_in_the_last_frame_ends_the_recording(tmp_path: Path) -> 
     first, second, _, _ = _frames()
     recording = Recording(_file(tmp_path, first, second, b"\xff\xff\xff\xff and no frame after it"))
     assert recording.damage_warning.endswith(
-        f"recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+        f"recording is damaged at offset {len(CURRENT_HEADER + first + second)}: "
+        f"playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
 
@@ -133,7 +135,8 @@ def test_run_of_zeros_counts_as_one_damaged_frame(tmp_path: Path) -> None:
     first, second, third, fourth = _frames()
     recording = Recording(_file(tmp_path, first, second, bytes(100_000)))
     assert recording.damage_warning.endswith(
-        f"a.flt: recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+        f"a.flt: recording is damaged at offset {len(CURRENT_HEADER + first + second)}: "
+        f"playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
     recording = Recording(_file(tmp_path, first, second, bytes(100_000), third, fourth))
@@ -146,7 +149,7 @@ def test_run_of_tiny_invalid_frames_counts_as_one_damaged_frame(tmp_path: Path) 
 
 
 def test_rescans_for_implausible_timestamps_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    days: list[Event] = [Heartbeat(day * 100_000 * SECOND, day) for day in range(1, 60)]
+    days: list[Event] = [SupervisorTick(day * 100_000 * SECOND, day) for day in range(1, 60)]
     path, readings, scan = _file(tmp_path, *_frames([EVENTS, *([day] for day in days)])), [], Recording._scan
     monkeypatch.setattr(Recording, "_scan", lambda *given: readings.append(1) or scan(*given))
     assert _all(Recording(path))[: len(EVENTS)] == EVENTS
@@ -154,7 +157,7 @@ def test_rescans_for_implausible_timestamps_are_bounded(tmp_path: Path, monkeypa
 
 
 def test_client_histories_are_not_events(tmp_path: Path) -> None:
-    history = CONTROL.encode(History((HistoryLine(1, "invoke", "read", "k", (), 5, "n1"),), ()))
+    history = CONTROL.encode(HistoryBatch((HistoryLine(1, "invoke", "read", "k", (), 5, "n1"),), ()))
     recording = Recording(_file(tmp_path, _frames()[0], history, _frames()[1], history))
     assert recording.damage_warning == ""
     assert _all(recording) == EVENTS[:5]
@@ -166,9 +169,12 @@ def test_client_histories_are_not_events(tmp_path: Path) -> None:
         (b"", "is not a recording"),
         (b"PK\x03\x04 something else altogether", "is not a recording"),
         (b"FAULTLINE-RECORDING 9\n", "recording version 9 (this faultline reads up to 1): upgrade faultline"),
-        (MAGIC, "contains no events"),
-        (MAGIC + _frames()[1], "the lab's start event is missing"),
-        (MAGIC + CONTROL.encode(SetRate(3.0)) + _frames()[1], "(damaged frames skipped: 1, the first at offset 22)"),
+        (CURRENT_HEADER, "contains no events"),
+        (CURRENT_HEADER + _frames()[1], "the lab's start event is missing"),
+        (
+            CURRENT_HEADER + CONTROL.encode(SetRate(3.0)) + _frames()[1],
+            "(damaged frames skipped: 1, the first at offset 22)",
+        ),
     ],
 )
 def test_unplayable_file_is_a_one_line_error(tmp_path: Path, content: bytes, reason: str) -> None:
@@ -191,7 +197,7 @@ def test_trailing_garbage_does_not_affect_earlier_events(
     tmp_path_factory: pytest.TempPathFactory, noise: bytes
 ) -> None:
     path = tmp_path_factory.mktemp("noise") / "a.flt"
-    path.write_bytes(MAGIC + _frames()[0] + noise)
+    path.write_bytes(CURRENT_HEADER + _frames()[0] + noise)
     recording = Recording(str(path))
     assert _all(recording)[:2] == EVENTS[:2]
 
@@ -225,7 +231,7 @@ def test_number_at_counts_the_events_up_to_a_time(tmp_path: Path, at_us: int, nu
 
 def test_playback_starts_paused_at_the_first_event(tape: Playback) -> None:
     assert tape.initial == fold_all(EMPTY, EVENTS[:1])
-    assert (tape.playing, tape.position_us, tape.length_us, tape.at_end) == (False, 0, 1_000_000, False)
+    assert (tape.playing, tape.playback_time_us, tape.length_us, tape.at_end) == (False, 0, 1_000_000, False)
     assert tape.observer
 
 
@@ -271,7 +277,7 @@ def test_line_step_back_works_from_any_position(tmp_path_factory: pytest.TempPat
 
 def _check_line_step_back(folder: Path, place: int) -> None:
     """Step back to the previous log lines from `place` silent events after the last one."""
-    beats: list[Event] = [Heartbeat(1_200_000 + number, number) for number in range(1_400)]
+    beats: list[Event] = [SupervisorTick(1_200_000 + number, number) for number in range(1_400)]
     events = [*EVENTS[:2], *beats[:1_000], process("n2", "up", 1_300_000), *beats[1_000:]]
     tape = Playback.open(_file(folder, *_frames([events])))
     tape.step(1_002 + place)
@@ -294,12 +300,13 @@ def test_chapter_step_moves_to_a_chapter_start_and_pauses(tmp_path: Path) -> Non
     pauses = [fault(number, f"pause n{number}", number * 3 * SECOND, targets=(f"n{number}",)) for number in (1, 2)]
     tape = Playback.open(
         _file(
-            tmp_path, *_frames([EVENTS, [pauses[0], Heartbeat(4 * SECOND, 4)], [pauses[1], Heartbeat(9 * SECOND, 5)]])
+            tmp_path,
+            *_frames([EVENTS, [pauses[0], SupervisorTick(4 * SECOND, 4)], [pauses[1], SupervisorTick(9 * SECOND, 5)]]),
         )
     )
     tape.resume()
     found = [
-        (len(tape.step_chapter(by).faults), tape.position.chapter, tape.playing) for by in (1, 1, 1, -1, -1, -1, -1)
+        (len(tape.step_chapter(by).faults), tape.progress.chapter, tape.playing) for by in (1, 1, 1, -1, -1, -1, -1)
     ]
     tape.recording.close()
     assert found == [
@@ -319,7 +326,7 @@ def test_seeking_to_the_end_shows_everything(tape: Playback) -> None:
     assert tape.at_end
     assert tape.seek(-5) == fold_all(EMPTY, EVENTS[:1])
     assert tape.seek(10**12) == fold_all(EMPTY, EVENTS)
-    assert tape.position_us == tape.length_us
+    assert tape.playback_time_us == tape.length_us
 
 
 @given(
@@ -367,7 +374,7 @@ def test_speed_is_clamped(tape: Playback) -> None:
 
 
 def test_checkpoint_count_is_bounded(tmp_path: Path) -> None:
-    beats: list[Event] = [opened(), *(Heartbeat(at, 0) for at in range(1, 6_000))]
+    beats: list[Event] = [opened(), *(SupervisorTick(at, 0) for at in range(1, 6_000))]
     tape = Playback.open(_file(tmp_path, *_frames([beats[at : at + 256] for at in range(0, len(beats), 256)])))
     tape.seek(tape.length_us)
     assert len(tape._checkpoints) <= 1 + 6_000 // 500
@@ -384,10 +391,10 @@ def test_checkpoint_count_is_bounded(tmp_path: Path) -> None:
         role("n1", "leader".replace("d", "e"), 1, 1_150_000),  # one flipped bit
         state("n1", 1_150_000, role="king"),
         process("n1", "upp", 1_150_000),
-        PlanChanged(1_150_000, FaultPlan(), (("n1", "n1", "n3"),)),
-        PlanChanged(1_150_000, FaultPlan(), (("n1", "n2"),)),
-        PlanChanged(1_150_000, FaultPlan(), (("n1", "n2", "n3", "n4"),)),
-        MembershipReported("n1", 1_150_000, 1, 1, Membership(("n1", "n9")), committed=True),
+        FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n1", "n3"),)),
+        FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n2"),)),
+        FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n2", "n3", "n4"),)),
+        MembershipReported("n1", 1_150_000, 1, 1, Membership(("n1", "n9")), is_committed=True),
         NodeAdded(1_150_000, "\x1b[31m"),
     ],
     ids=lambda event: type(event).__name__,
@@ -407,8 +414,8 @@ def test_invalid_node_names_are_rejected(tmp_path: Path, nodes: tuple[str, ...])
 def test_events_may_refer_to_a_node_after_it_joins(tmp_path: Path) -> None:
     later: list[Event] = [
         NodeAdded(2_100_000, "n4"),
-        PlanChanged(2_200_000, FaultPlan(), (("n1", "n2"), ("n3", "n4"))),
-        MembershipReported("n1", 2_300_000, 1, 1, Membership(("n1", "n2", "n3", "n4")), committed=True),
+        FaultPlanChanged(2_200_000, FaultPlan(), (("n1", "n2"), ("n3", "n4"))),
+        MembershipReported("n1", 2_300_000, 1, 1, Membership(("n1", "n2", "n3", "n4")), is_committed=True),
     ]
     recording = Recording(_file(tmp_path, *_frames([EVENTS, later])))
     assert recording.damage_warning == ""

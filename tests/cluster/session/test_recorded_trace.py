@@ -8,7 +8,7 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.telemetry.control import TraceBatch
-from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turns import FIELDS
 from tests.cluster.telemetry.sample_events import opened
 
@@ -17,7 +17,7 @@ def recording(node, term):
     """Build a recording with one turn report."""
     fields = dict.fromkeys(FIELDS, 0) | {"role": "follower", "term": term, "vote": None, "leader": None}
     event = opened()
-    body = msgspec.msgpack.encode([["t", event.at_us + 1, 1, RECORD, None, list(fields.values()), [], [], []]])
+    body = msgspec.msgpack.encode([["t", event.at_us + 1, 1, TRACE_STARTED, None, list(fields.values()), [], [], []]])
     return SimpleNamespace(
         path="run.flt",
         has_trace=True,

@@ -13,11 +13,11 @@ from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.events import AckedCounted
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.events import AckedWritesVerified
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 
-FAULT_FREE = Setup(seed=0, nodes=3, steps=2_000, faults=(), calm=True, clients=3, think_us=2 * MS)
-FIRST_SLOT = f"{SLOT_PREFIX}c1/0"
+FAULT_FREE = Setup(seed=0, nodes=3, steps=2_000, fault_kinds=(), uniform_environment=True, clients=3, think_us=2 * MS)
+FIRST_SLOT = f"{SINGLE_WRITER_KEY_PREFIX}c1/0"
 
 
 def start_auditor(clients: int) -> tuple[World, Auditor, list[object]]:
@@ -25,7 +25,9 @@ def start_auditor(clients: int) -> tuple[World, Auditor, list[object]]:
     events: list[object] = []
     world = World(Setup(seed=0, clients=clients), events.append)
     for client in world.clients:
-        client.acked_slots = {f"{SLOT_PREFIX}c{client.number}/{slot}": 5 for slot in range(SLOTS_PER_CLIENT)}
+        client.acked_slots = {
+            f"{SINGLE_WRITER_KEY_PREFIX}c{client.number}/{slot}": 5 for slot in range(SLOTS_PER_CLIENT)
+        }
     return world, Auditor(world), events
 
 
@@ -61,9 +63,9 @@ def test_store_that_loses_a_write_fails_the_run(monkeypatch: pytest.MonkeyPatch,
 def test_scan_covers_every_slot_and_is_unchanged_up_to_64_clients(clients: int, limit: int) -> None:
     world, auditor, events = start_auditor(clients)
     scan = auditor._choose_operation()
-    assert scan == Scan(SLOT_PREFIX, limit)
+    assert scan == Scan(SINGLE_WRITER_KEY_PREFIX, limit)
     respond(auditor, scan, stored_slots(world))
-    assert events[-1] == AckedCounted(0, clients * SLOTS_PER_CLIENT, 0, ())
+    assert events[-1] == AckedWritesVerified(0, clients * SLOTS_PER_CLIENT, 0, ())
     assert auditor.violation is None
 
 
@@ -86,13 +88,24 @@ def test_write_acknowledged_during_the_scan_is_not_lost() -> None:
 
 def test_slot_that_a_user_key_pushes_out_of_the_scan_is_not_lost() -> None:
     world, auditor, events = start_auditor(64)
-    respond(auditor, auditor._choose_operation(), {**stored_slots(world), f"{SLOT_PREFIX}a": "text"})
-    assert events[-1] == AckedCounted(0, 64 * SLOTS_PER_CLIENT - 1, 0, ())
+    respond(auditor, auditor._choose_operation(), {**stored_slots(world), f"{SINGLE_WRITER_KEY_PREFIX}a": "text"})
+    assert events[-1] == AckedWritesVerified(0, 64 * SLOTS_PER_CLIENT - 1, 0, ())
 
 
 @pytest.mark.parametrize("value", ["0", "text"])
 def test_slot_that_a_script_overwrites_is_not_lost(value: str) -> None:
-    puts = (f"at 0.7 put {SLOT_PREFIX}c1/{slot} {value}" for slot in range(SLOTS_PER_CLIENT))
+    puts = (f"at 0.7 put {SINGLE_WRITER_KEY_PREFIX}c1/{slot} {value}" for slot in range(SLOTS_PER_CLIENT))
     script = ("at 0.5 workload off", *puts)
-    outcome = run(Setup(seed=0, nodes=3, steps=100, faults=(), calm=True, clients=1, think_us=2 * MS, script=script))
+    outcome = run(
+        Setup(
+            seed=0,
+            nodes=3,
+            steps=100,
+            fault_kinds=(),
+            uniform_environment=True,
+            clients=1,
+            think_us=2 * MS,
+            script=script,
+        )
+    )
     assert (outcome.violation, outcome.rejected_lines) == (None, ())

@@ -26,7 +26,7 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
     longest: dict[tuple[NodeId, NodeId], Micros] = {}
     for verdict in [event for event in told if isinstance(event, SuspicionChanged)]:
         pair = (verdict.node, verdict.subject)
-        if verdict.convicted:
+        if verdict.is_suspected:
             since[pair] = verdict.at_us
         else:
             longest[pair] = max(longest.get(pair, 0), verdict.at_us - since.pop(pair))
@@ -37,7 +37,9 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
     "fault", ["skew n2 +1h for 2s", "skew n2 -1h for 2s", "skew leader +1h for 1s", "skew all +1h for 500ms"]
 )
 def test_clock_step_causes_no_lasting_conviction(fault: str) -> None:
-    setup = Setup(seed=4, schedule=(f"at 3 {fault}",), steps=12_000, calm=True, clients=1, think_us=50_000)
+    setup = Setup(
+        seed=4, schedule=(f"at 3 {fault}",), steps=12_000, uniform_environment=True, clients=1, think_us=50_000
+    )
     policy = build_policy(setup, sample_environment(setup)).detect
     estimate_us, spread_us = policy.first_estimate_us, policy.std_floor_us
     detection_us = silence_limit_us(

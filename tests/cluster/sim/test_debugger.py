@@ -21,7 +21,7 @@ from cluster.text.output_files import write_atomically
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
 
-FAILING = Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
+FAILING = Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",))
 
 
 class Files(dict[str, bytes]):
@@ -32,52 +32,52 @@ class Files(dict[str, bytes]):
 def debugger_after(setup: Setup = PARTITIONED, *lines: str) -> Debugger:
     debugger = Debugger(setup, Files().write)
     for line in lines:
-        debugger.answer(line)
+        debugger.execute(line)
     return debugger
 
 
 def test_state_at_a_step_is_independent_of_the_route() -> None:
     second = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after()
-    there = debugger.answer(f"to role leader of {second.node}")
+    there = debugger.execute(f"to role leader of {second.node}")
     assert there.step == second.step
     assert there.at_us == second.at_us
-    shown = debugger.answer("show").text
+    shown = debugger.execute("show").text
     for way in (
         ["to 10", f"to {second.step}"],
         ["back 5", "step 5"],
         ["to end", "to begin", f"to m{second.trigger}", "step"],
     ):
         for line in way:
-            debugger.answer(line)
+            debugger.execute(line)
         assert debugger.step == second.step
-        assert debugger.answer("show").text == shown
+        assert debugger.execute("show").text == shown
 
 
 def test_message_can_be_dropped_only_before_delivery() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}")
     assert debugger.step == won.step - 1
-    debugger.answer("step")
+    debugger.execute("step")
     with pytest.raises(UsageError, match=f"m{won.trigger} was received at step {won.step}: .*'to m{won.trigger}'"):
-        debugger.answer(f"drop m{won.trigger}")
+        debugger.execute(f"drop m{won.trigger}")
 
 
 def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"drop m{won.trigger}")
     trace = debugger.run.trace
-    debugger.answer("to role leader")
+    debugger.execute("to role leader")
     other = election_wins(trace)[1]
     assert (other.step, other.node) != (won.step, won.node)
-    compared = "\n".join(debugger.answer("compare").text)
+    compared = "\n".join(debugger.execute("compare").text)
     assert f"first difference: step {won.step}\n" in compared
     assert re.search(r"\n  b elects its next leader [0-9]+ ms later\n", compared)
     assert f"  b  VoteResponse m{won.trigger} from {won.sender} to {won.node} is lost: dropped by the user" in compared
     assert [turn for turn in trace.turns if turn.step < won.step] == [
         turn for turn in traced_run(PARTITIONED)[0].turns if turn.step < won.step
     ]
-    debugger.answer("undo")
+    debugger.execute("undo")
     assert (debugger.run.name, debugger.step) == ("a", won.step - 1)
     assert debugger.run.outcome() == run(PARTITIONED)
 
@@ -85,16 +85,16 @@ def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
 def test_show_inspects_a_node_without_changing_the_run() -> None:
     debugger = debugger_after(PARTITIONED, "to 1.25s")
     old, new = (turn.node for turn in election_wins(debugger.run.trace))
-    log = debugger.answer(f"show {old} log").text
+    log = debugger.execute(f"show {old} log").text
     assert log[0] == f"{old} log"
     assert re.fullmatch(r" +\d+  term 1  on disk    (put|cas) .+", log[-1])
     assert "  committed  " in log[-2]
-    progress = debugger.answer("show leader progress").text
+    progress = debugger.execute("show leader progress").text
     assert progress[0] == f"{new} progress"
     assert len([line for line in progress if line.endswith("no response yet")]) == 2
-    assert any(" = " in line for line in debugger.answer(f"show {new} store").text)
+    assert any(" = " in line for line in debugger.execute(f"show {new} store").text)
     follower = next(node for node in PARTITIONED.members if node not in (old, new))
-    assert debugger.answer(f"show {follower} progress").text[1] == f"{follower} is not the leader"
+    assert debugger.execute(f"show {follower} progress").text[1] == f"{follower} is not the leader"
     assert debugger.run.outcome() == run(PARTITIONED)
 
 
@@ -104,7 +104,7 @@ def test_drop_defaults_to_the_next_message() -> None:
     assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
     quiet = next(step for step in range(1, won.step) if not traced_run(PARTITIONED)[0].turns_at(step))
     with pytest.raises(UsageError, match=f"step {quiet} delivers no message"):
-        debugger_after(PARTITIONED, f"to {quiet - 1}").answer("drop")
+        debugger_after(PARTITIONED, f"to {quiet - 1}").execute("drop")
 
 
 def test_drop_and_delay_default_to_the_matched_message() -> None:
@@ -132,7 +132,7 @@ def test_matched_message_is_forgotten_after_moving() -> None:
 
 def test_process_events_match_the_role_before_the_event() -> None:
     schedule = ("at 0.5 crash followers.1 for 100ms", "at 1 crash leader for 100ms")
-    setup = Setup(seed=4, steps=3_000, calm=True, schedule=schedule)
+    setup = Setup(seed=4, steps=3_000, uniform_environment=True, schedule=schedule)
     first, second = (debugger_after(setup, *["to crash"] * times).step for times in (1, 2))
     assert first < second
     assert debugger_after(setup, "to crash of followers").step == first
@@ -147,36 +147,36 @@ def test_lost_message_cannot_be_dropped() -> None:
 def test_why_before_a_delivery_explains_that_message() -> None:
     """The preceding step may deliver another vote, which is not the cause of this one."""
     won = election_wins(traced_run(PARTITIONED)[0])[0]
-    answer = debugger_after(PARTITIONED, f"to m{won.trigger}").answer("why")
+    answer = debugger_after(PARTITIONED, f"to m{won.trigger}").execute("why")
     assert (answer.step, answer.reasons[0].step) == (won.step - 1, won.step)
     assert re.match(
         f"{won.sender} receives RequestVote m\\d+ from {won.node} .* and votes for {won.node}$", answer.reasons[2].text
     )
-    assert "timer" in debugger_after(PARTITIONED, "to timer").answer("why").reasons[0].text
+    assert "timer" in debugger_after(PARTITIONED, "to timer").execute("why").reasons[0].text
 
 
 def test_every_step_cited_by_why_can_be_queried() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to role leader of {won.node}")
-    answer = debugger.answer("why")
-    assert debugger.answer(f"why {won.step}").reasons == answer.reasons
+    answer = debugger.execute("why")
+    assert debugger.execute(f"why {won.step}").reasons == answer.reasons
     request = next(
         reason
-        for reason in debugger.answer(f"why {answer.reasons[1].step}").reasons
+        for reason in debugger.execute(f"why {answer.reasons[1].step}").reasons
         if "receives RequestVote" in reason.text
     )
-    assert debugger.answer(f"why step {request.step}").reasons[0] == request
+    assert debugger.execute(f"why step {request.step}").reasons[0] == request
     assert debugger.step == won.step
     with pytest.raises(NotReached, match="the run ends at step"):
-        debugger.answer("why 99999")
+        debugger.execute("why 99999")
 
 
 def test_why_commit_defaults_to_the_leader() -> None:
     debugger = debugger_after(PARTITIONED, "to 1.3s")
     old, new = (turn.node for turn in election_wins(debugger.run.trace))
-    assert debugger.answer("why commit 21").reasons == debugger.answer(f"why commit 21 of {new}").reasons
+    assert debugger.execute("why commit 21").reasons == debugger.execute(f"why commit 21 of {new}").reasons
     assert (
-        debugger.answer(f"why commit 21 of {old}")
+        debugger.execute(f"why commit 21 of {old}")
         .reasons[0]
         .text.startswith(f"entry 21 (term 1) is not committed at {old}: synced by 2 of 5")
     )
@@ -196,12 +196,12 @@ def test_why_commit_defaults_to_the_leader() -> None:
 def test_question_about_a_later_event_suggests_its_step(line: str, later: str) -> None:
     debugger = debugger_after(PARTITIONED, "to 823")
     with pytest.raises(NotReached, match=f"'{line[4:]}' up to step 823") as early:
-        debugger.answer(line)
+        debugger.execute(line)
     there = re.search(later, str(early.value))
     assert there is not None
     if there.groups():
-        assert debugger.answer(f"to {there[1]}").step == int(there[1])
-        assert debugger.answer(line).reasons
+        assert debugger.execute(f"to {there[1]}").step == int(there[1])
+        assert debugger.execute(line).reasons
 
 
 def test_delayed_message_is_received_later() -> None:
@@ -223,7 +223,7 @@ def test_saved_branch_replays_exactly(line: str) -> None:
     files = Files()
     debugger = Debugger(PARTITIONED, files.write)
     for said in ("to 0.8s", line, "save run.json"):
-        debugger.answer(said)
+        debugger.execute(said)
     repro = decode_repro(files["run.json"], "run.json")
     assert repro.format == "faultline repro 5"
     assert len(repro.setup.overrides) == 1
@@ -243,7 +243,7 @@ def test_nested_branch_inherits_only_earlier_overrides() -> None:
 def test_inapplicable_command_creates_no_branch() -> None:
     debugger = debugger_after()
     with pytest.raises(UsageError, match="no leader"):
-        debugger.answer("crash leader")
+        debugger.execute("crash leader")
     assert list(debugger.branches) == ["a"]
     assert debugger.run.name == "a"
 
@@ -277,28 +277,34 @@ def test_user_write_reaches_the_store() -> None:
     leader = next(
         node for node in PARTITIONED.members if debugger.run.trace.value(node, "role", debugger.step) == "leader"
     )
-    assert "colour = blue" in debugger.answer(f"show {leader} store").text
+    assert "colour = blue" in debugger.execute(f"show {leader} store").text
 
 
 def test_branch_count_is_limited() -> None:
     debugger = debugger_after(msgspec.structs.replace(PARTITIONED, steps=200))
     for _ in range(BRANCHES_MAX - 1):
-        debugger.answer("crash n2 for 1s")
+        debugger.execute("crash n2 for 1s")
     with pytest.raises(UsageError, match=f"limit is {BRANCHES_MAX}"):
-        debugger.answer("crash n2 for 1s")
+        debugger.execute("crash n2 for 1s")
 
 
 def test_blame_finds_the_culprit_step_before_the_violation() -> None:
     debugger = debugger_after(FAILING)
-    answer = debugger.answer("blame")
+    answer = debugger.execute("blame")
     assert answer.step < debugger.run.outcome().at_step
     assert "credit_acks_to_wrong_follower causes" in answer.text[0]
     assert any("AppendResponse" in line for line in answer.text)
 
 
 def test_blame_names_all_injected_bugs() -> None:
-    setup = Setup(seed=13, calm=True, faults=(), clients=3, mistakes=("serve_reads_locally", "check_quorum"))
-    answer = debugger_after(setup, "to 1s", "cut leader,followers.1 | rest for 3s").answer("blame")
+    setup = Setup(
+        seed=13,
+        uniform_environment=True,
+        fault_kinds=(),
+        clients=3,
+        injected_bugs=("serve_reads_locally", "check_quorum"),
+    )
+    answer = debugger_after(setup, "to 1s", "cut leader,followers.1 | rest for 3s").execute("blame")
     assert answer.text[0].endswith("serve_reads_locally and check_quorum cause the violation")
     assert answer.text[-2] == (
         "If the bugs are fixed before this step, the invariant holds (no stale reads). "
@@ -311,20 +317,20 @@ def test_blame_names_all_injected_bugs() -> None:
     [
         (PARTITIONED, "no violation to analyze"),
         (
-            msgspec.structs.replace(FAILING, mistakes=("retry_without_session",), seed=1),
+            msgspec.structs.replace(FAILING, injected_bugs=("retry_without_session",), seed=1),
             "no violation to analyze|client-side",
         ),
     ],
 )
 def test_blame_needs_a_server_side_violation(setup: Setup, why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        debugger_after(setup).answer("blame")
+        debugger_after(setup).execute("blame")
 
 
 def test_why_violation_cites_the_witness_steps() -> None:
     debugger = debugger_after(FAILING)
     found = run(FAILING)
-    answer = debugger.answer("why violation")
+    answer = debugger.execute("why violation")
     assert answer.step == found.at_step
     assert answer.reasons[0].claim == InvariantViolated(
         found.at_step, found.violation.check_name, found.violation.evidence
@@ -334,10 +340,10 @@ def test_why_violation_cites_the_witness_steps() -> None:
 
 def test_why_violation_suggests_blame_outside_its_reasons() -> None:
     debugger = debugger_after(FAILING)
-    answer = debugger.answer("why violation")
+    answer = debugger.execute("why violation")
     assert "'blame'" in answer.text[-1]
     assert len(answer.text) == len(answer.reasons) + 1
-    assert "'blame'" not in debugger.answer("why").text[-1]
+    assert "'blame'" not in debugger.execute("why").text[-1]
 
 
 @pytest.mark.parametrize(
@@ -354,7 +360,7 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
 )
 def test_unreachable_position_is_reported(line: str, said: str) -> None:
     with pytest.raises(NotReached, match=said):
-        debugger_after().answer(line)
+        debugger_after().execute(line)
 
 
 def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
@@ -370,7 +376,7 @@ def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
 def test_unknown_node_is_rejected() -> None:
     for line in ("show n9", "find role leader of n9", "to RequestVote from n9"):
         with pytest.raises(UsageError, match="unknown node n9"):
-            debugger_after().answer(line)
+            debugger_after().execute(line)
 
 
 def test_run_too_long_to_trace_is_rejected() -> None:
@@ -402,14 +408,14 @@ def test_output_replaces_files_and_preserves_symlinks_and_pipes(tmp_path: Path) 
 
 def test_continue_runs_for_a_duration_or_to_the_end() -> None:
     debugger = debugger_after(PARTITIONED, "to 0.5s")
-    assert debugger.answer("continue 300ms").step == debugger_after().answer("to 0.8s").step
-    assert debugger.answer("continue").step == debugger_after().answer("to end").step
+    assert debugger.execute("continue 300ms").step == debugger_after().execute("to 0.8s").step
+    assert debugger.execute("continue").step == debugger_after().execute("to end").step
     with pytest.raises(UsageError, match="--live"):
-        debugger.answer("break on RequestVote")
+        debugger.execute("break on RequestVote")
 
 
 def test_branches_show_standard_words_and_store_released_ones() -> None:
     debugger = debugger_after(PARTITIONED, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
     assert [line.split()[2] for line in debugger.run.setup.overrides] == ["cut", "late"]
-    assert [line.split(": ")[1].split()[0] for line in debugger.answer("branches").text[1:]] == ["partition", "delay"]
-    assert debugger.answer("branch b").branch == "b"
+    assert [line.split(": ")[1].split()[0] for line in debugger.execute("branches").text[1:]] == ["partition", "delay"]
+    assert debugger.execute("branch b").branch == "b"

@@ -23,7 +23,7 @@ from cluster.telemetry.events import RumourLearned, SuspicionChanged, TuningChan
 from tests.cluster.sim.test_repro_corpus import CORPUS
 from tui.cli import run as faultline
 
-CALM = Setup(seed=3, nodes=3, faults=(), steps=1, calm=True, clients=1)
+CALM = Setup(seed=3, nodes=3, fault_kinds=(), steps=1, uniform_environment=True, clients=1)
 GOSSIP_BUGS = ("reuse_generation", "purge_tombstones_early", "count_stale_heartbeats", "ignore_local_pause")
 
 
@@ -42,13 +42,13 @@ def events_of(setup, kind):
     [
         (CALM, False),
         (scripted("at 1 put tune rumour"), False),
-        (replace(CALM, mistakes=("pre_vote",)), False),
+        (replace(CALM, injected_bugs=("pre_vote",)), False),
         (scripted("at 1 rumour tea", gossip_revision=1), False),
         (scripted("at 1 rumour tea"), True),
         (scripted("at 1 every 1s for 3s rumour tea"), True),
         (replace(CALM, schedule=("at 1 tune fanout 1",)), True),
         (replace(CALM, tuning=(("threshold", "12"),)), True),
-        (without_bugs(replace(CALM, mistakes=("ignore_local_pause",))), True),
+        (without_bugs(replace(CALM, injected_bugs=("ignore_local_pause",))), True),
     ],
 )
 def test_gossip_rate_follows_the_setup(setup, is_live):
@@ -135,17 +135,17 @@ def test_repro_passes_without_its_bug(bug):
 
 
 def test_blame_finds_the_restart_that_reused_the_generation():
-    setup = replace(CALM, steps=1_000, mistakes=("reuse_generation",), schedule=("at 0.5 crash n1 for 100ms",))
+    setup = replace(CALM, steps=1_000, injected_bugs=("reuse_generation",), schedule=("at 0.5 crash n1 for 100ms",))
     outcome = run(setup)
     assert find_culprit_step(setup, outcome.violation.check_name, outcome.at_step).step == outcome.at_step
 
 
 @pytest.mark.parametrize(("bug", "fault"), [("reuse_generation", "crash"), ("ignore_local_pause", "pause")])
 def test_debugger_reaches_a_violation_that_the_final_heal_causes(bug, fault):
-    setup = replace(CALM, steps=1_000, mistakes=(bug,), schedule=(f"at 0.5 {fault} n1 for 60s",))
+    setup = replace(CALM, steps=1_000, injected_bugs=(bug,), schedule=(f"at 0.5 {fault} n1 for 60s",))
     outcome = run(setup)
     assert outcome.at_step > setup.steps
-    assert Debugger(setup, None).answer("why violation").step == outcome.at_step
+    assert Debugger(setup, None).execute("why violation").step == outcome.at_step
 
 
 def test_sim_reports_the_seeds_that_exercised_each_invariant(capsys):

@@ -11,10 +11,10 @@ from cluster.sim.hot_keys import generation_of_key
 from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from tests.marks import exhaustive_except
 
-LONG = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=2, think_us=200_000)
+LONG = Setup(seed=1, fault_kinds=(), steps=1_000_000, uniform_environment=True, clients=2, think_us=200_000)
 
 
 def world_after(virtual_us: int) -> World:
@@ -44,7 +44,7 @@ def test_history_is_not_compacted_before_the_first_round() -> None:
 def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (housekeeper, world_module):
         monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", interval_s * SECOND)
-    busy = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=6, think_us=5_000)
+    busy = Setup(seed=1, fault_kinds=(), steps=1_000_000, uniform_environment=True, clients=6, think_us=5_000)
     world = World(busy)
     world.begin()
     assert world.run_until(lambda: world.housekeeper._removed_before > 0, busy.steps)
@@ -52,6 +52,6 @@ def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeyp
     assert world.housekeeper._removed_before < world.hot_keys.key_generation - GENERATIONS_KEPT
     for host in world.hosts.values():
         assert host.replica is not None
-        held = [key for key in host.replica.store.keys("", None) if not key.startswith(SLOT_PREFIX)]
+        held = [key for key in host.replica.store.keys("", None) if not key.startswith(SINGLE_WRITER_KEY_PREFIX)]
         assert generation_of_key(held[0]) == world.housekeeper._removed_before
         assert set(world.checker.recent_keys) <= set(held)

@@ -25,22 +25,22 @@ from tests.marks import exhaustive_except
 # A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
 # seed here should be updated.
 SETUPS: dict[str, Setup] = {
-    "pre_vote": Setup(seed=0, faults=()),
-    "check_quorum": Setup(seed=0, steps=8_000, faults=("cut",)),
-    "forget_vote_on_restart": Setup(seed=0, faults=("crash",)),
-    "ack_before_fsync": Setup(seed=0, steps=5_000, faults=("crash", "disk")),
-    "commit_old_terms_by_counting": Setup(seed=126, steps=17_000, faults=("cut",), think_us=400 * MS),
-    "serve_reads_locally": Setup(seed=6, steps=5_000, faults=("cut", "pause")),
-    "append_without_prev_check": Setup(seed=0, faults=("loss", "reorder")),
-    "credit_acks_to_wrong_follower": Setup(seed=0, steps=3_000, faults=("crash", "cut")),
-    "apply_before_commit": Setup(seed=0, faults=()),
-    "lease_outlives_election": Setup(seed=47, steps=6_000, faults=("slow",)),
-    "overlapping_changes": Setup(seed=0, steps=5_000, faults=("group",)),
-    "retry_without_session": Setup(seed=0, steps=5_000, faults=("crash", "cut")),
-    "reuse_generation": Setup(seed=0, steps=3_000, faults=("crash",), gossip_checks=True),
-    "purge_tombstones_early": Setup(seed=0, steps=5_000, faults=("cut",), gossip_checks=True),
+    "pre_vote": Setup(seed=0, fault_kinds=()),
+    "check_quorum": Setup(seed=0, steps=8_000, fault_kinds=("cut",)),
+    "forget_vote_on_restart": Setup(seed=0, fault_kinds=("crash",)),
+    "ack_before_fsync": Setup(seed=0, steps=5_000, fault_kinds=("crash", "disk")),
+    "commit_old_terms_by_counting": Setup(seed=126, steps=17_000, fault_kinds=("cut",), think_us=400 * MS),
+    "serve_reads_locally": Setup(seed=6, steps=5_000, fault_kinds=("cut", "pause")),
+    "append_without_prev_check": Setup(seed=0, fault_kinds=("loss", "reorder")),
+    "credit_acks_to_wrong_follower": Setup(seed=0, steps=3_000, fault_kinds=("crash", "cut")),
+    "apply_before_commit": Setup(seed=0, fault_kinds=()),
+    "lease_outlives_election": Setup(seed=47, steps=6_000, fault_kinds=("slow",)),
+    "overlapping_changes": Setup(seed=0, steps=5_000, fault_kinds=("group",)),
+    "retry_without_session": Setup(seed=0, steps=5_000, fault_kinds=("crash", "cut")),
+    "reuse_generation": Setup(seed=0, steps=3_000, fault_kinds=("crash",), gossip_checks=True),
+    "purge_tombstones_early": Setup(seed=0, steps=5_000, fault_kinds=("cut",), gossip_checks=True),
     "count_stale_heartbeats": Setup(seed=1, steps=12_000, gossip_checks=True),
-    "ignore_local_pause": Setup(seed=0, steps=3_000, faults=("pause",), gossip_checks=True),
+    "ignore_local_pause": Setup(seed=0, steps=3_000, fault_kinds=("pause",), gossip_checks=True),
 }
 # The invariants that each bug can violate. A run reports the first violation that it finds.
 VIOLATES: dict[str, set[str]] = {
@@ -78,7 +78,7 @@ def test_every_injected_bug_has_a_setup() -> None:
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("mistake", exhaustive_except(SETUPS, QUICK_BUGS))
 def test_bug_is_found_minimized_and_reproduced(mistake: str) -> None:
-    hunt = msgspec.structs.replace(SETUPS[mistake], mistakes=(mistake,))
+    hunt = msgspec.structs.replace(SETUPS[mistake], injected_bugs=(mistake,))
     (failure,) = sweep(hunt, hunt.seed, hunt.seed + TRIES, stop_after=1, shrink_runs=12).failures
     found, smallest = failure.outcome, failure.minimized
     assert found.violation is not None
@@ -99,27 +99,27 @@ def test_same_seed_passes_without_the_bug(mistake: str) -> None:
 @pytest.mark.parametrize("last_seed", exhaustive_except((1, 60), (1,)))
 def test_lease_expires_before_a_successor_writes(last_seed: int) -> None:
     hunt = SETUPS["lease_outlives_election"]
-    assert sweep(hunt, 0, last_seed).verdict == "good"
+    assert sweep(hunt, 0, last_seed).status == "good"
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
 @pytest.mark.parametrize("mistake", SETUPS)
 def test_every_bug_is_found_within_2000_seeds(mistake: str) -> None:
-    assert sweep(Setup(seed=0, mistakes=(mistake,)), 0, 1_999, stop_after=1, shrink_runs=0).violating_seeds == 1
+    assert sweep(Setup(seed=0, injected_bugs=(mistake,)), 0, 1_999, stop_after=1, shrink_runs=0).violating_seeds == 1
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
 def test_all_invariants_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0), 0, 1_999)
-    assert totals.verdict == "good"
-    assert totals.exercised.truncations > 0
+    assert totals.status == "good"
+    assert totals.counters.truncations > 0
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
 def test_all_gossip_invariants_are_exercised_and_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0, gossip_checks=True), 0, 1_999)
-    assert totals.verdict == "good"
+    assert totals.status == "good"
     assert set(totals.gossip_checks) == {*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS}

@@ -21,8 +21,8 @@ SCHEDULE = (
     "at 1.5 isolate leader for 700ms",
     "at 1.6 skew n2 +30ms for 99s",
 )
-QUIET = Setup(seed=4, schedule=SCHEDULE, steps=6_000, calm=True, clients=3, think_us=10_000)
-FAILING = msgspec.structs.replace(QUIET, mistakes=("apply_before_commit",))
+QUIET = Setup(seed=4, schedule=SCHEDULE, steps=6_000, uniform_environment=True, clients=3, think_us=10_000)
+FAILING = msgspec.structs.replace(QUIET, injected_bugs=("apply_before_commit",))
 RANDOM_SETUPS = [Setup(seed=seed, steps=4_000) for seed in range(6)]
 
 

@@ -22,7 +22,7 @@ from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 from tui.cli.replay import open_playback
 
-FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
+FAILING = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
 SMALL = Setup(seed=0, steps=800)
 
 
@@ -53,7 +53,7 @@ def test_repro_tolerates_encodings_line_endings_and_gzip(
     assert json.loads(capsys.readouterr().out)["same"] is True
     playback = open_playback(str(file))
     playback.recording.close()
-    assert playback.note == ""
+    assert playback.damage_warning == ""
 
 
 def test_syntax_error_reports_line_and_column() -> None:
@@ -100,7 +100,7 @@ def test_invalid_setup_is_rejected(changes: dict[str, object], words: str) -> No
 
 def test_inapplicable_fault_is_omitted_from_the_repro() -> None:
     schedule = ("at 0.01 crash leader for 50ms", "at 0.900000 cut minority | rest for 2s")
-    failing = run(Setup(seed=0, mistakes=("check_quorum",), schedule=schedule))
+    failing = run(Setup(seed=0, injected_bugs=("check_quorum",), schedule=schedule))
     assert failing.schedule == schedule[1:]
     assert replay(build_repro(failing))[1]
 
@@ -118,27 +118,27 @@ def test_adding_an_unknown_node_has_no_effect(change: str) -> None:
 
 def test_unknown_fault_kind_is_rejected() -> None:
     with pytest.raises(UsageError, match="crush"):
-        check_setup(Setup(seed=0, faults=("crush",)))
+        check_setup(Setup(seed=0, fault_kinds=("crush",)))
 
 
 def test_sweep_totals_are_independent_of_the_process_count() -> None:
     alone, together = sweep(SMALL, 0, 9), sweep(SMALL, 0, 9, process_pool_engine(2))
-    assert alone.seeds == together.seeds == 10
+    assert alone.seed_count == together.seed_count == 10
     assert alone.trace_hash == together.trace_hash
-    assert alone.exercised == together.exercised
+    assert alone.counters == together.counters
 
 
 def test_sweep_stops_at_the_failure_limit() -> None:
     totals = sweep(FAILING, 0, 40, stop_after=2)
     assert totals.violating_seeds == 2
-    assert totals.seeds < 40
-    assert totals.verdict == "violated"
+    assert totals.seed_count < 40
+    assert totals.status == "violated"
 
 
 def test_sweep_without_acked_writes_is_vacuous() -> None:
     totals = sweep(Setup(seed=0, steps=3), 0, 3)
-    totals.exercised.acked = 0
-    assert totals.verdict == "vacuous"
+    totals.counters.acked = 0
+    assert totals.status == "vacuous"
 
 
 def test_interrupted_sweep_keeps_its_failures() -> None:
@@ -148,7 +148,7 @@ def test_interrupted_sweep_keeps_its_failures() -> None:
 
     totals = sweep(FAILING, 0, 99, engine)
     assert totals.interrupted
-    assert totals.seeds == SEEDS_PER_CHUNK
+    assert totals.seed_count == SEEDS_PER_CHUNK
     assert totals.violating_seeds == len(totals.failures) > 0
     assert all(failure.minimized == failure.outcome for failure in totals.failures)  # there was no time to shrink
     assert build_report(totals, {})["interrupted"] is True
@@ -201,7 +201,11 @@ def test_lost_worker_keeps_earlier_failures() -> None:
         raise EnvironmentFailed("a process was ended")
 
     totals = sweep(FAILING, 0, 99, engine)
-    assert (totals.interrupted, totals.error_message, totals.seeds) == (True, "a process was ended", SEEDS_PER_CHUNK)
+    assert (totals.interrupted, totals.error_message, totals.seed_count) == (
+        True,
+        "a process was ended",
+        SEEDS_PER_CHUNK,
+    )
     assert totals.violating_seeds == len(totals.failures) > 0
 
 

@@ -29,7 +29,9 @@ def reworded(monkeypatch):
 
 
 def test_corpus_covers_every_injected_bug():
-    assert {name: repro.setup.mistakes for name, repro in CORPUS.items()} == {name: (name,) for name in bug_settings()}
+    assert {name: repro.setup.injected_bugs for name, repro in CORPUS.items()} == {
+        name: (name,) for name in bug_settings()
+    }
 
 
 @pytest.mark.parametrize("name", CORPUS)

@@ -25,7 +25,12 @@ from tui.cli.replay import open_playback
 
 MONITOR = "leaders are heard"
 FAILING = Setup(
-    seed=0, steps=3_000, calm=True, clients=1, mistakes=("check_quorum",), schedule=("at 1 isolate leader for 5s",)
+    seed=0,
+    steps=3_000,
+    uniform_environment=True,
+    clients=1,
+    injected_bugs=("check_quorum",),
+    schedule=("at 1 isolate leader for 5s",),
 )
 
 
@@ -133,7 +138,7 @@ def test_debug_opens_the_stored_recording_after_a_protocol_change(capsys):
 @pytest.mark.usefixtures("changed_protocol")
 def test_replay_opens_the_stored_recording_after_a_protocol_change():
     recording = open_playback(save()).recording
-    events = list(recording.events(0, recording.count))
+    events = list(recording.events(0, recording.event_count))
     recording.close()
     assert [event.check_name for event in events if isinstance(event, CheckStatusChanged)] == [MONITOR]
 
@@ -159,7 +164,7 @@ def test_recording_ends_in_the_state_of_the_simulation(limits):
     Path("run.flt").write_bytes(b"FAULTLINE-RECORDING 1\n" + frames)
     recording = Recording("run.flt")
     recorded = load_recorded_run(recording)
-    events = list(recording.events(0, recording.count))
+    events = list(recording.events(0, recording.event_count))
     recording.close()
     simulated = Branch("a", FAILING)
     simulated.finish()

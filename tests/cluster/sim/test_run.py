@@ -20,7 +20,7 @@ from cluster.sim.setup import FAULTS, Setup
 from tests.architecture.source import CHECKOUT
 from tests.marks import exhaustive_except
 
-FAULT_FREE = Setup(seed=1, faults=(), steps=3_000, calm=True, clients=3, think_us=5_000)
+FAULT_FREE = Setup(seed=1, fault_kinds=(), steps=3_000, uniform_environment=True, clients=3, think_us=5_000)
 FAULTY = Setup(seed=3, steps=6_000)
 
 
@@ -63,7 +63,7 @@ def test_every_fault_counter_is_exercised(seeds: int) -> None:
 @pytest.mark.parametrize("seeds", exhaustive_except((1, 4), (1,)))
 def test_each_fault_kind_alone_violates_no_invariant(seeds: int) -> None:
     for kind in FAULTS:
-        outcomes = [run(Setup(seed=seed, steps=4_000, faults=(kind,))) for seed in range(seeds)]
+        outcomes = [run(Setup(seed=seed, steps=4_000, fault_kinds=(kind,))) for seed in range(seeds)]
         assert [outcome.violation for outcome in outcomes] == [None] * seeds, kind
         if kind == "group":
             assert any(outcome.exercised.config_changes > outcome.exercised.leader_changes for outcome in outcomes)

@@ -68,7 +68,7 @@ def test_retired_key_cannot_be_reused() -> None:
 
 @pytest.mark.exhaustive
 def test_long_run_with_faults_tracks_only_recent_keys() -> None:
-    world = World(Setup(seed=0, faults=("crash", "cut"), clients=6, think_us=2_000))
+    world = World(Setup(seed=0, fault_kinds=("crash", "cut"), clients=6, think_us=2_000))
     world.begin()
     world.run(200_000)
     assert world.checker.counters.unknown > 20, "some keys must have indeterminate writes"

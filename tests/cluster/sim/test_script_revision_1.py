@@ -9,7 +9,7 @@ from cluster.sim.run import run
 from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup
 
-SETUP = Setup(seed=4, nodes=3, steps=1, faults=(), calm=True, clients=1, think_us=400_000)
+SETUP = Setup(seed=4, nodes=3, steps=1, fault_kinds=(), uniform_environment=True, clients=1, think_us=400_000)
 # Steps and trace hashes as release 39103c26 computes them.
 RELEASED_RUNS = [
     ("at 1 crash all\nat 2 expect writes for 900ms", 1761, "e850ad8ce7982b15d1a606f43989e0bf"),

@@ -20,7 +20,7 @@ from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 
 _ALL_UP = "expect n1,n2,n3,n4,n5 up within 1s: after 1.0 s n1,n3,n4,n5 are up, n2 is paused"
-CALM = Setup(seed=3, faults=(), steps=1, calm=True)
+CALM = Setup(seed=3, fault_kinds=(), steps=1, uniform_environment=True)
 
 
 def run_script(text: str, setup: Setup = CALM) -> Outcome:

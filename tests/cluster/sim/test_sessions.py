@@ -15,7 +15,7 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.history_line import HistoryLine
 from tests.marks import interpreted
 
-LOSSY = Setup(seed=0, steps=8_000, faults=("crash", "cut"))
+LOSSY = Setup(seed=0, steps=8_000, fault_kinds=("crash", "cut"))
 
 
 def test_retried_writes_apply_once() -> None:

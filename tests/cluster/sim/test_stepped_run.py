@@ -12,7 +12,7 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from tests.marks import exhaustive_except
 
-SCRIPTED = Setup(seed=5, faults=(), steps=1, script=("at 1 crash leader for 300ms", "at 2 put colour blue"))
+SCRIPTED = Setup(seed=5, fault_kinds=(), steps=1, script=("at 1 crash leader for 300ms", "at 2 put colour blue"))
 OVERRIDDEN = Setup(seed=6, steps=1_500, overrides=("before 700 crash n2 for 300ms", "before 1501 pause n3 for 100ms"))
 SETUPS = [*(Setup(seed=seed, steps=2_000) for seed in range(12)), SCRIPTED, OVERRIDDEN]
 
@@ -44,7 +44,7 @@ def test_scripted_run_is_the_same_in_traced_batches() -> None:
     "mistake", exhaustive_except(bug_settings(), ("pre_vote", "apply_before_commit", "check_quorum"))
 )
 def test_violation_ends_a_stepped_run_at_the_same_step(mistake: str) -> None:
-    setup = Setup(seed=3, steps=3_000, mistakes=(mistake,))
+    setup = Setup(seed=3, steps=3_000, injected_bugs=(mistake,))
     assert run_in_batches(setup, 13, TurnRecorder([].append)) == run(setup)
 
 
@@ -61,7 +61,7 @@ def test_advance_stops_at_the_requested_step_or_the_end() -> None:
 
 
 def test_faults_are_healed_only_when_advancing_past_the_last_step() -> None:
-    setup = Setup(seed=1, steps=800, faults=(), schedule=("at 0.001 crash n2 for 1h",))
+    setup = Setup(seed=1, steps=800, fault_kinds=(), schedule=("at 0.001 crash n2 for 1h",))
     stepped = SteppedRun(setup)
     stepped.advance(800)
     assert stepped.world.hosts["n2"].replica is None

@@ -234,7 +234,7 @@ def test_truncation_into_compacted_entries_takes_the_term_from_the_snapshot() ->
 
 def test_installed_snapshot_discards_the_earlier_log() -> None:
     snapshot = image(20, 3)
-    install = Persist(2, HardState(3, None), None, 21, (), snapshot, installed=True, keep_from=21)
+    install = Persist(2, HardState(3, None), None, 21, (), snapshot, is_leader_snapshot=True, keep_from=21)
     replay = wal_replay.Replay()
     replay.apply_segment(
         segment([[persist(1, 1, b"a", b"b")], [install], [persist(3, 21, b"u", term=3, hard=False)]]), "1", last=True
@@ -276,7 +276,7 @@ def test_commit_index_is_persisted() -> None:
     assert committed([[knowing(first, 9)]]) == (0, 0), "its own log lacks it: others have it"
     overwritten = persist(3, 3, b"C", term=3, cut=3)
     assert committed([[first], [knowing(second, 4)], [overwritten]]) == (2, 1)
-    install = Persist(3, None, None, 21, (), image(20, 3), installed=True, keep_from=21)
+    install = Persist(3, None, None, 21, (), image(20, 3), is_leader_snapshot=True, keep_from=21)
     assert committed([[first], [install]]) == (20, 3)
 
 

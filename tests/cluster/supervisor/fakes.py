@@ -23,7 +23,7 @@ from cluster.supervisor.collector import Collector
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.members import LabLocation
+from cluster.supervisor.launcher import LabResources
 from cluster.telemetry.control import BreakpointReached
 from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleReported
 from cluster.telemetry.specs import LabSpec
@@ -89,7 +89,7 @@ class FakeLab:
 
     def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup) -> None:
         spec = LabSpec(nodes=nodes, seed=1, clients=1, workload_rate=0)
-        place = LabLocation(
+        place = LabResources(
             "run", str(path / "s"), str(path), str(path / "nodes"), tuple(range(2_001, 2_001 + nodes)), b"secret", 0
         )
         self.event_hub = EventHub()
@@ -111,7 +111,7 @@ class FakeLab:
         self.event_hub.listen(lab.handle_event)
         self.executor = CommandExecutor(lab)
         self._requests = 0
-        lab.open()
+        lab.start_voters()
         startup.complete(lab)
         self.kernel()
         self.leads("n1", 1)
@@ -122,10 +122,10 @@ class FakeLab:
             for answer in answers:
                 self.lab.fleet.handle_report(answer)
                 name, _, epoch = answer.name.partition(".")
-                if isinstance(answer, Started | Continued) and name in self.lab.members.nodes:
+                if isinstance(answer, Started | Continued) and name in self.lab.launcher.nodes:
                     ready = NodeReady(name, now_us(), int(epoch), 1, 0, 0)
                     self.event_hub.emit(ready)
-                    self.lab.fleet.ready(ready)
+                    self.lab.fleet.mark_ready(ready)
 
     def leads(self, node: str, term: int) -> None:
         self.event_hub.emit(RoleReported(node, now_us(), "leader", term, node, "votes"))

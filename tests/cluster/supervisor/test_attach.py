@@ -20,18 +20,18 @@ from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.pending_events import PendingEvents
 from cluster.telemetry.control import (
-    Batch,
     ControlMessage,
     EventBatch,
     Goodbye,
     Hello,
+    NodeEventBatch,
     PauseEvents,
     SubmitCommand,
     SubscribeTrace,
     TraceBatch,
     Welcome,
 )
-from cluster.telemetry.events import AttachmentChanged, CommandDone, Event, Heartbeat, LabClosed, PlanChanged
+from cluster.telemetry.events import AttachmentChanged, CommandDone, Event, FaultPlanChanged, LabClosed, SupervisorTick
 from tests.cluster.telemetry.sample_events import opened, ops, process, state
 
 
@@ -103,11 +103,11 @@ def test_periodic_events_are_coalesced_to_the_newest() -> None:
     events: list[Event] = [
         state("n1", 1),
         state("n2", 2),
-        Heartbeat(3, 0),
+        SupervisorTick(3, 0),
         _event(4),
         state("n1", 5),
         ops(6),
-        Heartbeat(7, 0),
+        SupervisorTick(7, 0),
         ops(8),
     ]
     for event in events:
@@ -134,7 +134,7 @@ def test_bound_applies_only_to_non_periodic_events() -> None:
 def test_pending_events_are_bounded_for_any_input(kinds: list[int]) -> None:
     pending = PendingEvents(capacity=10)
     for at, kind in enumerate(kinds):
-        event = (_event(at), state("n1", at), state("n2", at), Heartbeat(at, 0), ops(at), _event(at))[kind]
+        event = (_event(at), state("n1", at), state("n2", at), SupervisorTick(at, 0), ops(at), _event(at))[kind]
         pending.add(event, coalesce=True)
     assert len(pending) <= 10 + 4
     told = [event.at_us for event in pending.take(999)]
@@ -187,7 +187,7 @@ async def test_command_is_forwarded_with_its_client_and_request_id() -> None:
     seat.received(SubmitCommand(7, "heal"))
     assert room.asked == [("ada", 7, "heal", False)]
     with pytest.raises(ProtocolError, match="unexpected Batch"):
-        seat.received(Batch(()))
+        seat.received(NodeEventBatch(()))
 
 
 async def test_command_burst_yields_to_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -222,7 +222,7 @@ async def test_too_many_pending_commands_disconnect_the_client() -> None:
 async def test_few_large_fault_plans_are_queued() -> None:
     """Each takes as much memory as a hundred other events."""
     pending = PendingEvents(capacity=1_000)
-    plan = PlanChanged(1, FaultPlan(1, (LinkFault("n1", "n2"),) * 2_450), ())
+    plan = FaultPlanChanged(1, FaultPlan(1, (LinkFault("n1", "n2"),) * 2_450), ())
     kept = sum(pending.add(plan, coalesce=True) for _ in range(1_000))
     assert kept < 20
     assert pending.take(999) == (plan,) * kept
@@ -250,13 +250,13 @@ async def test_busy_client_is_sent_nothing_until_writable() -> None:
     party.busy = True
     told = len(party.heard)
     for at in range(1_000):
-        room.event_hub.emit(state("n1", at), Heartbeat(at, 0))
+        room.event_hub.emit(state("n1", at), SupervisorTick(at, 0))
     room.event_hub.emit(_event(1_000))
     seat.flush()
     assert len(party.heard) == told
     party.busy = False
     seat.writable()
-    assert party.heard[told:] == [state("n1", 999), Heartbeat(999, 0), _event(1_000)]
+    assert party.heard[told:] == [state("n1", 999), SupervisorTick(999, 0), _event(1_000)]
 
 
 async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() -> None:
@@ -279,7 +279,7 @@ async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() 
     party.busy = False
     pass_on(b"d")
     seat.flush()
-    assert party.sent[-1] == TraceBatch("n1", b"d", missed=1)
+    assert party.sent[-1] == TraceBatch("n1", b"d", dropped_count=1)
 
 
 async def test_dropped_trace_batch_passes_on_the_drops_that_it_reported() -> None:
@@ -313,12 +313,12 @@ async def test_large_fault_plans_are_split_across_frames() -> None:
     room = Room()
     seat, party = room.attach("ada")
     nodes = [f"n{number}" for number in range(1, 51)]
-    links = tuple(LinkFault(a, b, loss=0.1, lease=1) for a in nodes for b in nodes if a != b)
-    plans = [PlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
+    links = tuple(LinkFault(a, b, loss=0.1, fault_id=1) for a in nodes for b in nodes if a != b)
+    plans = [FaultPlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
     assert sum(len(CONTROL.encode(EventBatch((plan,)))) for plan in plans) > FRAME_BYTES_MAX
     room.event_hub.emit(*plans)
     seat.flush()
-    assert [event for event in party.heard if isinstance(event, PlanChanged)] == plans
+    assert [event for event in party.heard if isinstance(event, FaultPlanChanged)] == plans
 
 
 # ---- detaching -------------------------------------------------------------------------------------------------------
@@ -342,7 +342,7 @@ async def test_observer_cannot_stop_the_lab() -> None:
     room = Room()
     room.attach("ada")
     eve, at_eve = room.attach("eve", observer=True)
-    eve.received(Goodbye(end=True))
+    eve.received(Goodbye(stops_lab=True))
     assert room.deserted == []
     assert at_eve.closed
 
@@ -351,7 +351,7 @@ async def test_operator_can_stop_the_lab_for_everyone() -> None:
     room = Room()
     ada, _ = room.attach("ada")
     room.attach("bob")
-    ada.received(Goodbye(end=True))
+    ada.received(Goodbye(stops_lab=True))
     assert room.deserted == [True]
 
 

@@ -11,8 +11,8 @@ import pytest
 from cluster.supervisor import built_in_checkers as checkers_module
 from cluster.supervisor.built_in_checkers import BuiltInCheckers
 from cluster.supervisor.checkers import drain_sockets
-from cluster.telemetry.control import AckedCountResult, History
-from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, TelemetryLost, VoteReported
+from cluster.telemetry.control import AckedWritesResult, HistoryBatch
+from cluster.telemetry.events import AckedWritesVerified, CheckStatusChanged, Event, TelemetryLost, VoteReported
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from tests.cluster.telemetry.sample_events import role
 
@@ -31,13 +31,13 @@ class Bench:
         found = [
             event for event in self.published if isinstance(event, CheckStatusChanged) and event.check_name == name
         ]
-        return (found[-1].state, found[-1].evidence, found[-1].checked) if found else ("", "", 0)
+        return (found[-1].state, found[-1].evidence, found[-1].checked_count) if found else ("", "", 0)
 
     def all_of(self, kind: type[Any]) -> list[Any]:
         return [event for event in self.published if isinstance(event, kind)]
 
     def tell(self, *lines: HistoryLine, now: int = 0) -> None:
-        self.checkers.add_history(History(lines, ()), now)
+        self.checkers.add_history(HistoryBatch(lines, ()), now)
 
 
 def _line(
@@ -159,8 +159,8 @@ def test_slots_are_counted_not_checked_as_registers() -> None:
 # ---- acknowledged writes ------------------------------------------------------------------------------------------
 
 
-def _counted(acked: int, lost: int = 0, *, complete: bool = True) -> AckedCountResult:
-    return AckedCountResult(1, acked, lost, ("slot/x/0: 4 was acknowledged, found nothing",) if lost else (), complete)
+def _counted(acked: int, lost: int = 0, *, complete: bool = True) -> AckedWritesResult:
+    return AckedWritesResult(1, acked, lost, ("slot/x/0: 4 was acknowledged, found nothing",) if lost else (), complete)
 
 
 def test_acked_counts_of_all_clients_are_summed() -> None:
@@ -169,7 +169,7 @@ def test_acked_counts_of_all_clients_are_summed() -> None:
     assert bench.light("acked") == ("ok", "not verified yet", 0)
     bench.checkers.report_acked_counts([_counted(40), _counted(2)], 5)
     assert bench.light("acked") == ("ok", "all 42 present", 42)
-    assert bench.all_of(AckedCounted) == [AckedCounted(5, 42, 0, ())]
+    assert bench.all_of(AckedWritesVerified) == [AckedWritesVerified(5, 42, 0, ())]
 
 
 def test_lost_write_is_a_permanent_violation() -> None:
@@ -180,15 +180,15 @@ def test_lost_write_is_a_permanent_violation() -> None:
     bench.checkers.report_acked_counts([_counted(90)], 6)
     bench.checkers.report_acked_counts([], 7)
     assert bench.light("acked")[0] == "violated"
-    assert [counted.lost for counted in bench.all_of(AckedCounted)] == [1, 0]
+    assert [counted.lost for counted in bench.all_of(AckedWritesVerified)] == [1, 0]
 
 
 @pytest.mark.parametrize("counts", [[], [_counted(40), _counted(2, complete=False)]])
-def test_acked_check_is_unknown_while_the_cluster_is_unreadable(counts: list[AckedCountResult]) -> None:
+def test_acked_check_is_unknown_while_the_cluster_is_unreadable(counts: list[AckedWritesResult]) -> None:
     bench = Bench()
     bench.checkers.report_acked_counts(counts, 5)
     assert bench.light("acked")[:2] == ("unknown", "the cluster could not be read after the faults were healed")
-    assert bench.all_of(AckedCounted) == []
+    assert bench.all_of(AckedWritesVerified) == []
     bench.checkers.report_acked_counts([_counted(42)], 6)
     assert bench.light("acked")[:2] == ("ok", "all 42 present")
 
@@ -263,7 +263,7 @@ def test_operations_are_counted_by_outcome() -> None:
 
 def test_latencies_cover_the_last_interval() -> None:
     bench = Bench()
-    bench.checkers.add_history(History((), tuple(range(1, 101))), 0)
+    bench.checkers.add_history(HistoryBatch((), tuple(range(1, 101))), 0)
     counted = bench.checkers.stats.take_counts(1)
     assert (counted.p50_us, counted.p99_us) == (51, 100)
     assert (bench.checkers.stats.take_counts(2).p50_us, bench.checkers.stats.take_counts(2).p99_us) == (0, 0)
@@ -272,7 +272,7 @@ def test_latencies_cover_the_last_interval() -> None:
 def test_latencies_are_bounded() -> None:
     bench = Bench()
     for _ in range(30):
-        bench.checkers.add_history(History((), (5,) * 1_000), 0)
+        bench.checkers.add_history(HistoryBatch((), (5,) * 1_000), 0)
     assert len(bench.checkers.stats.latencies_us) == 20_000
 
 

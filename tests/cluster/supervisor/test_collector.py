@@ -12,7 +12,7 @@ from cluster.core.errors import ProtocolError
 from cluster.supervisor.clients import ClientConnection
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.nodes import NodeConnection
-from cluster.telemetry.control import Batch, BreakpointReached, Hello, ResumeNodes, SetBreakpoints
+from cluster.telemetry.control import BreakpointReached, Hello, NodeEventBatch, ResumeNodes, SetBreakpoints
 from cluster.telemetry.events import NodeEvent, NodeState, NodeWarning, RumourLearned, TermRun
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 from tests.cluster.supervisor.test_attach import FakeConnection
@@ -52,7 +52,7 @@ async def test_invalid_node_events_are_dropped_and_reported(tmp_path: Path) -> N
         node = greeted(lab, Hello("node", "n1", 1))
         assert isinstance(node, NodeConnection)
         good = state("n1", now_us())
-        node.received(Batch((*impossible(now_us()).values(), good)))
+        node.received(NodeEventBatch((*impossible(now_us()).values(), good)))
         assert lab.all_of(NodeState) == [good]
         assert lab.event_hub.view.now_us < now_us() + 1
         (complaint,) = lab.all_of(NodeWarning)

@@ -49,7 +49,7 @@ class RecordingDebugger(LiveDebugger):
 
 @pytest.fixture
 async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
-    spec = LabSpec(nodes=3, seed=5, turns=True, policy=STEADY, run_base=str(labs.base))
+    spec = LabSpec(nodes=3, seed=5, tracing=True, policy=STEADY, run_base=str(labs.base))
     async with open_live_debugger(spec, lambda name, data: None, 10 * SECOND, RecordingDebugger) as debugger:
         assert isinstance(debugger, RecordingDebugger)
         yield debugger
@@ -57,30 +57,30 @@ async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
 
 async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: RecordingDebugger) -> None:
     old = find_running_leader(debugger.view)
-    await debugger.execute("break on RequestVote with term > 1")
-    await debugger.execute("crash leader")
-    (stands,) = (await debugger.execute("go")).text
+    await debugger.execute_live("break on RequestVote with term > 1")
+    await debugger.execute_live("crash leader")
+    (stands,) = (await debugger.execute_live("go")).text
     caught = stands.split(": ")[1].split()[0]
     assert f"{caught} stopped before reading m" in stands
-    terms = dict(line.split("  term ") for line in (await debugger.execute("show all term")).text)
+    terms = dict(line.split("  term ") for line in (await debugger.execute_live("show all term")).text)
     assert terms[caught] == "1", "it has not read the request"
     assert sorted(terms.values()) == ["1", "1", "2"]
-    assert "still in flight" in (await debugger.execute("why")).text[0]
+    assert "still in flight" in (await debugger.execute_live("why")).text[0]
     assert debugger.view.frozen
 
-    await debugger.execute("break off")
-    await debugger.execute("continue 2s")
+    await debugger.execute_live("break off")
+    await debugger.execute_live("continue 2s")
     assert find_running_leader(debugger.view) not in (None, old)
-    assert (await debugger.execute(f"show {caught} term")).text == (f"{caught}  term 2",)
+    assert (await debugger.execute_live(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 
 @pytest.mark.exhaustive
 async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
-    await debugger.execute("continue 500ms")
-    await debugger.execute("break on n3 suspected by n1")
-    await debugger.execute("pause n3 for 30s")
-    await debugger.execute("continue")
-    answer = {type(reason.claim): reason.claim for reason in (await debugger.execute("why")).reasons}
+    await debugger.execute_live("continue 500ms")
+    await debugger.execute_live("break on n3 suspected by n1")
+    await debugger.execute_live("pause n3 for 30s")
+    await debugger.execute_live("continue")
+    answer = {type(reason.claim): reason.claim for reason in (await debugger.execute_live("why")).reasons}
     assert (answer[SuspicionStarted].node, answer[SuspicionStarted].subject) == ("n1", "n3")
     assert answer[PhiReading].phi >= answer[PhiReading].threshold
     assert answer[HeartbeatProduced].node == "n3"
@@ -89,13 +89,13 @@ async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
 
 
 async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
-    await debugger.execute("to AppendEntries")
-    assert "still in flight" in (await debugger.execute("why")).text[0]
-    await debugger.execute("slow followers 5ms")  # other commands do not release the breakpoint
-    await debugger.execute("undo")
-    said = (await debugger.execute("drop")).text[0]
+    await debugger.execute_live("to AppendEntries")
+    assert "still in flight" in (await debugger.execute_live("why")).text[0]
+    await debugger.execute_live("slow followers 5ms")  # other commands do not release the breakpoint
+    await debugger.execute_live("undo")
+    said = (await debugger.execute_live("drop")).text[0]
     number, held = int(said.split()[0][1:]), debugger.held
-    await debugger.execute("go 300ms")
+    await debugger.execute_live("go 300ms")
     letter = debugger.run.find_message(number)
     assert letter is not None
     assert letter.lost is not None
@@ -118,7 +118,7 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
         "to Heartbeat from leader",
         "go 1s",
     ):
-        await debugger.execute(line)
+        await debugger.execute_live(line)
     assert not [event for event in debugger.events[since:] if isinstance(event, ClockGap)]
     elected = [
         event for event in debugger.events[since:] if isinstance(event, RoleReported) and event.role != "follower"
@@ -141,7 +141,7 @@ async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugg
         ("to RequestVote from n9", "unknown node n9"),
     ):
         with pytest.raises(UsageError, match=said):
-            await debugger.execute(line)
+            await debugger.execute_live(line)
 
 
 @pytest.mark.exhaustive
@@ -205,4 +205,4 @@ async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> Non
     os.kill(supervisor, signal.SIGKILL)
     await playing
     assert (run.view.description, run.view.command) == (STATUS_STOPPED, "the cluster stopped")
-    assert run.view.output_lines == (debugger.lost,)
+    assert run.view.output_lines == (debugger.disconnect_reason,)

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from cluster.supervisor.event_hub import EventHub
-from cluster.telemetry.events import Event, Heartbeat
+from cluster.telemetry.events import Event, SupervisorTick
 from tests.cluster.telemetry.sample_events import opened, process
 
 
@@ -19,11 +19,11 @@ def test_event_emitted_by_a_listener_is_delivered_after_the_pending_ones() -> No
     def answering(event: Event) -> None:
         first.append(event.at_us)
         if event.at_us < 3:
-            event_hub.emit(Heartbeat(event.at_us + 10, 0))
+            event_hub.emit(SupervisorTick(event.at_us + 10, 0))
 
     event_hub.listen(answering)
     event_hub.listen(lambda event: second.append(event.at_us))
-    event_hub.emit(Heartbeat(1, 0), Heartbeat(2, 0))
+    event_hub.emit(SupervisorTick(1, 0), SupervisorTick(2, 0))
     assert first == second == [1, 2, 11, 12]
     assert event_hub.view.now_us == 12
 
@@ -48,8 +48,8 @@ def test_failing_listener_does_not_block_later_events() -> None:
     event_hub.listen(failing)
     event_hub.listen(lambda event: told.append(event.at_us))
     with pytest.raises(ValueError, match="a defect"):
-        event_hub.emit(Heartbeat(1, 0), Heartbeat(2, 0))
-    event_hub.emit(Heartbeat(3, 0))
+        event_hub.emit(SupervisorTick(1, 0), SupervisorTick(2, 0))
+    event_hub.emit(SupervisorTick(3, 0))
     assert told == [2, 3]
 
 
@@ -59,9 +59,9 @@ async def test_until_returns_when_the_condition_holds() -> None:
     assert await event_hub.wait_until(lambda view: view.lab is not None, 1)  # at once
     waiting = asyncio.create_task(event_hub.wait_until(lambda view: view.now_us >= 5, 60_000_000))
     await asyncio.sleep(0)
-    event_hub.emit(Heartbeat(4, 0))
+    event_hub.emit(SupervisorTick(4, 0))
     assert not waiting.done()
-    event_hub.emit(Heartbeat(5, 0))
+    event_hub.emit(SupervisorTick(5, 0))
     assert await waiting
 
 

@@ -10,12 +10,12 @@ from typing import cast
 import pytest
 
 from cluster.clock.monotonic import now_us
-from cluster.faults.leases import LEASES_MAX, MEMORY_LOST
+from cluster.faults.fault_table import ACTIVE_FAULTS_MAX, MEMORY_LOST
 from cluster.supervisor import executor
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.control import Hello, RunOnce, RunOnceResult
-from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged
+from cluster.telemetry.control import Hello, OperationResult, RunOperation
+from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, FaultPlanChanged, FreezeChanged
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 from tests.cluster.supervisor.test_attach import FakeConnection
 
@@ -106,10 +106,10 @@ async def test_node_stays_down_until_its_last_crash_ends(lab: FakeLab) -> None:
 
 async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: FakeLab) -> None:
     lab.order("pause n2")
-    for _ in range(LEASES_MAX - 1):
+    for _ in range(ACTIVE_FAULTS_MAX - 1):
         lab.order("pause n3 1h")
-    assert f"active faults (maximum {LEASES_MAX})" in lab.refused("crash n2")
-    assert len(lab.lab.leases) == LEASES_MAX
+    assert f"active faults (maximum {ACTIVE_FAULTS_MAX})" in lab.refused("crash n2")
+    assert len(lab.lab.fault_table) == ACTIVE_FAULTS_MAX
     assert lab.process("n2") == "paused"
     assert lab.all_of(FaultEnded) == []
 
@@ -126,7 +126,7 @@ async def test_resume_ends_only_the_pauses_of_its_targets(lab: FakeLab) -> None:
     lab.order("isolate n2")
     lab.order("resume n2")
     assert (lab.process("n2"), lab.process("n3")) == ("up", "paused")
-    assert [lease.text for lease in lab.lab.leases.active()] == ["pause n3", "isolate n2"]
+    assert [lease.text for lease in lab.lab.fault_table.active()] == ["pause n3", "isolate n2"]
     assert lab.ask("resume n2").outcome is CommandOutcome.REJECTED
     assert lab.ask("resume").outcome is CommandOutcome.REJECTED
     lab.order("resume all")
@@ -138,7 +138,7 @@ async def test_resume_without_a_target_ends_a_freeze(lab: FakeLab) -> None:
     lab.order("freeze")
     assert "frozen" in lab.refused("resume n2")
     lab.order("resume")
-    assert not lab.lab.leases.frozen
+    assert not lab.lab.fault_table.frozen
 
 
 async def test_standard_verb_is_shown_but_the_released_verb_is_stored(lab: FakeLab) -> None:
@@ -171,10 +171,10 @@ async def test_node_started_during_a_freeze_is_frozen(lab: FakeLab) -> None:
     lab.dies("n3", 1)
     lab.order("freeze")
     lab.order("restart n2,n3")
-    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
+    assert lab.children.stopped == {*lab.lab.launcher.nodes, "c1"}
     assert [lab.process(node) for node in ("n1", "n2", "n3")] == ["up", "starting", "starting"]
     lab.order("thaw")
-    assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
+    assert {lab.process(node) for node in lab.lab.launcher.nodes} == {"up"}
 
 
 # ---- commands for the whole lab --------------------------------------------------------------------------------------
@@ -183,15 +183,15 @@ async def test_node_started_during_a_freeze_is_frozen(lab: FakeLab) -> None:
 async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: FakeLab) -> None:
     lab.order("pause n4")
     assert lab.order("freeze") == "lab frozen; use 'resume' to continue"
-    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
-    assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"], (
+    assert lab.children.stopped == {*lab.lab.launcher.nodes, "c1"}
+    assert [node for node in lab.lab.launcher.nodes if lab.process(node) == "paused"] == ["n4"], (
         "the others are what they were"
     )
     assert lab.children.sent.count(("c1.1", "SIGSTOP")) == 1
     assert lab.refused("freeze") == "the lab is already frozen: use 'resume' to continue"
     assert lab.refused("put a b") == "the lab is frozen: run 'resume' first"
     lab.order("thaw")
-    assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"]
+    assert [node for node in lab.lab.launcher.nodes if lab.process(node) == "paused"] == ["n4"]
     assert lab.refused("thaw").startswith("the lab is not frozen")
     assert [event.frozen for event in lab.all_of(FreezeChanged)] == [True, False]
 
@@ -214,10 +214,10 @@ async def test_heal_without_a_matching_fault(lab: FakeLab) -> None:
 
 
 async def test_heal_summarizes_many_faults_in_one_line(lab: FakeLab) -> None:
-    for node in lab.lab.members.nodes:
+    for node in lab.lab.launcher.nodes:
         lab.order(f"skew {node} +1s")
     assert lab.order("heal").endswith("#4 skew n4 +1s and 1 more")
-    assert lab.all_of(PlanChanged)[-1].plan.nodes == ()
+    assert lab.all_of(FaultPlanChanged)[-1].plan.nodes == ()
 
 
 async def test_wipe_requires_a_down_node(lab: FakeLab, tmp_path: Path) -> None:
@@ -245,7 +245,7 @@ async def test_added_node_is_available_to_the_next_command(lab: FakeLab) -> None
     lab.kernel()
     assert lab.order("crash n6") == "#1 crash n6"
     assert lab.refused("replace n6 n7") == "cannot replace n6: it is not a voter"
-    assert "n7" not in lab.lab.members.nodes
+    assert "n7" not in lab.lab.launcher.nodes
 
 
 async def test_rumour_put_and_get_fail_without_a_recipient(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -261,8 +261,8 @@ async def test_early_put_is_served_by_the_first_client_to_connect(lab: FakeLab) 
     party = FakeConnection()
     client = lab.collector._greet(cast(ControlConnection, party), Hello("client", "c1"))
     await _some_turns()
-    (asked,) = [message for message in party.sent if isinstance(message, RunOnce)]
-    client.received(RunOnceResult(asked.request, "ok", "written"))
+    (asked,) = [message for message in party.sent if isinstance(message, RunOperation)]
+    client.received(OperationResult(asked.request, "ok", "written"))
     assert await _answered(lab, 900) == (True, "written")
 
 
@@ -290,9 +290,9 @@ async def test_set_changes_the_policy_for_nodes_started_later(lab: FakeLab) -> N
     assert (
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
     )
-    assert lab.lab.members.policy.raft.ack_before_fsync
+    assert lab.lab.launcher.policy.raft.ack_before_fsync
     assert lab.refused("set election_min_us 9s").startswith("election_min_us (9s) would exceed election_max_us")
-    assert lab.lab.members.policy.raft.election_min_us == 150_000
+    assert lab.lab.launcher.policy.raft.election_min_us == 150_000
 
 
 async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: FakeLab, tmp_path: Path) -> None:
@@ -301,16 +301,16 @@ async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: 
     lab.order("freeze")
     lab.executor.execute("ada", 900, "reset")
     assert lab.refused("pause n2") == "a reset is in progress: wait for it to finish"
-    plans = len(lab.all_of(PlanChanged))
+    plans = len(lab.all_of(FaultPlanChanged))
     assert await lab.event_hub.wait_until(lambda view: not view.faults, 5_000_000)
     lab.kernel()  # all are killed
-    assert await lab.event_hub.wait_until(lambda view: len(lab.all_of(PlanChanged)) > plans, 5_000_000)
+    assert await lab.event_hub.wait_until(lambda view: len(lab.all_of(FaultPlanChanged)) > plans, 5_000_000)
     lab.kernel()  # all are restarted
     lab.leads("n5", 1)
     assert await lab.event_hub.wait_until(lambda view: view.last_command == "reset", 5_000_000)
     done = [event for event in lab.all_of(CommandDone) if event.request == 900]
     assert [(event.ok, event.answer.split(" in ")[0]) for event in done] == [(True, "cluster reset")]
-    assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
+    assert {lab.process(node) for node in lab.lab.launcher.nodes} == {"up"}
     assert not lab.event_hub.view.frozen
     assert list((tmp_path / "nodes" / "n3").iterdir()) == []
     assert lab.order("pause n2") == "#2 pause n2"
@@ -330,7 +330,7 @@ async def test_to_role_leader_freezes_once_at_the_next_election(lab: FakeLab) ->
     assert (lab.event_hub.view.freeze_condition, lab.children.stopped) == ("role leader", set())
     lab.leads("n2", 2)
     lab.kernel()
-    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
+    assert lab.children.stopped == {*lab.lab.launcher.nodes, "c1"}
     assert (lab.event_hub.view.frozen, lab.event_hub.view.freeze_condition) == (True, "")
     lab.order("thaw")
     lab.leads("n3", 3)

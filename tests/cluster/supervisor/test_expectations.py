@@ -9,7 +9,7 @@ import pytest
 
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.control import History
+from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import CheckStatusChanged, CommandDone, FaultBegan, FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import ClusterView
@@ -142,7 +142,7 @@ def _rounded(answer: str) -> str:
 async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: FakeLab) -> None:
     def acknowledged(f: str) -> None:
         at_us = now_us()
-        lab.lab.checkers.add_history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
+        lab.lab.checkers.add_history(HistoryBatch((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
     acknowledged("write")
     assert not (await _expect(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok

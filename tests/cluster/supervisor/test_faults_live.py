@@ -7,14 +7,14 @@ import signal
 
 import pytest
 
-from cluster.faults.leases import MEMORY_LOST
+from cluster.faults.fault_table import MEMORY_LOST
 from cluster.telemetry.events import (
-    AckedCounted,
+    AckedWritesVerified,
     FaultEnded,
+    FaultPlanChanged,
     LogTruncated,
     NodeWarning,
     OpsCounted,
-    PlanChanged,
     ProcessChanged,
     RoleReported,
     SuspicionChanged,
@@ -143,12 +143,12 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     await lab.until(lambda view, ok=lab.view.ops.ok if lab.view.ops else 0: view.ops and view.ops.ok > ok + 20)
     await lab.order(f"heal {cut.id}")
     await lab.until(lambda view: view.acked)
-    counted = lab.all_of(AckedCounted)[-1]
+    counted = lab.all_of(AckedWritesVerified)[-1]
     assert counted.lost == 0
     assert counted.acked > 0
     assert lab.view.checks["acked"].state == "ok"
     assert lab.view.checks["linearizable"].state == "ok"
-    assert lab.view.checks["linearizable"].checked > 20
+    assert lab.view.checks["linearizable"].checked_count > 20
     elections = [event for event in lab.all_of(RoleReported) if event.role == "leader"]
     if len(elections) == 2:  # on a busy machine, other leaders may have been deposed too
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
@@ -280,7 +280,7 @@ async def test_link_and_node_faults_are_in_the_plan_until_healed(labs: Labs) -> 
     assert {fault.node: fault.skew_us for fault in lab.view.plan.nodes}["n2"] == 500_000
     await lab.until(lambda view: (state := view.nodes["n2"].state) and state.skew_us == 500_000)
     await lab.order("heal")
-    last = lab.all_of(PlanChanged)[-1]
+    last = lab.all_of(FaultPlanChanged)[-1]
     assert last.plan.links == ()
     assert last.plan.nodes == ()
     await lab.until(lambda view: (state := view.nodes["n2"].state) and state.skew_us == 0)
@@ -295,11 +295,11 @@ async def test_gossip_survives_a_clock_jump_of_an_hour_and_back(labs: Labs) -> N
 
     def trusted(view: ClusterView) -> bool:
         states = [node.state for node in view.nodes.values()]
-        return all(state is not None and all(belief.alive for belief in state.beliefs) for state in states)
+        return all(state is not None and all(belief.alive for belief in state.peer_statuses) for state in states)
 
     await lab.fault("skew n2 +1h")
     await lab.until(
-        lambda _: any(verdict.node == "n2" and verdict.convicted for verdict in lab.all_of(SuspicionChanged))
+        lambda _: any(verdict.node == "n2" and verdict.is_suspected for verdict in lab.all_of(SuspicionChanged))
     )
     await lab.until(trusted)  # the jump counts as silence once; the next heartbeat clears each node
     await lab.order("heal")

@@ -26,7 +26,7 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     if cut:
         await lab.order(cut)
         # Each node convicts every node on the other side of the partition.
-        await lab.until(lambda view: sum(verdict.convicted for verdict in view.verdicts) >= 12)
+        await lab.until(lambda view: sum(verdict.is_suspected for verdict in view.verdicts) >= 12)
     await lab.until(lambda view: view.ops and view.ops.ok > 100)
     before = len(lab.heard)
     await lab.order("freeze")

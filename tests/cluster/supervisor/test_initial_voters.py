@@ -38,7 +38,7 @@ def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | 
                     snapshot.index + 1,
                     (),
                     snapshot,
-                    installed=True,
+                    is_leader_snapshot=True,
                     keep_from=snapshot.index + 1,
                 )
             ]

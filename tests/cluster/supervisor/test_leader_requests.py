@@ -14,23 +14,23 @@ from cluster.core.raft.membership import Membership
 from cluster.core.types import SECOND
 from cluster.supervisor import leader_requests
 from cluster.supervisor.leader_requests import LeaderRequests
-from cluster.telemetry.control import OrderResult
+from cluster.telemetry.control import NodeResponse
 from cluster.telemetry.events import MembershipReported
 from cluster.telemetry.script.leader_request import is_change_applied
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 
-DONE = OrderResult(1, "", False)
+DONE = NodeResponse(1, "", False)
 THREE, FOUR = Membership(("n1", "n2", "n3")), Membership(("n1", "n2", "n3"), (), ("n4",), ("n1", "n2", "n3", "n4"))
 
 
 class FakeNodes:
     """Nodes that respond from a list and record requests in `asked`. A callable response may emit events first."""
 
-    def __init__(self, *answers: OrderResult | Callable[[], OrderResult | None] | None) -> None:
+    def __init__(self, *answers: NodeResponse | Callable[[], NodeResponse | None] | None) -> None:
         self.answers = list(answers)
         self.asked: list[tuple[str, str, str]] = []
 
-    async def request(self, node: str, verb: str, argument: str, within_s: float) -> OrderResult | None:
+    async def request(self, node: str, verb: str, argument: str, within_s: float) -> NodeResponse | None:
         self.asked.append((node, verb, argument))
         answer = self.answers.pop(0)
         return answer() if callable(answer) else answer
@@ -44,14 +44,14 @@ async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[
         yield lab
 
 
-def group(lab: FakeLab, membership: Membership, index: int, *, term: int = 1, committed: bool = True) -> OrderResult:
+def group(lab: FakeLab, membership: Membership, index: int, *, term: int = 1, committed: bool = True) -> NodeResponse:
     """Emit a membership event from the leader."""
     lab.event_hub.emit(MembershipReported("n1", now_us(), index, term, membership, committed))
     return DONE
 
 
 def over(
-    lab: FakeLab, *answers: OrderResult | Callable[[], OrderResult | None] | None
+    lab: FakeLab, *answers: NodeResponse | Callable[[], NodeResponse | None] | None
 ) -> tuple[LeaderRequests, FakeNodes]:
     collector = FakeNodes(*answers)
     return LeaderRequests(lab.event_hub, collector), collector  # type: ignore[arg-type]
@@ -62,10 +62,10 @@ async def outcome(lead: LeaderRequests, text: str) -> str:
 
 
 async def test_temporary_rejection_is_retried_and_a_permanent_one_is_not(lab: FakeLab) -> None:
-    lead, nodes = over(lab, None, OrderResult(1, "a change is under way", True), lambda: group(lab, FOUR, 2))
+    lead, nodes = over(lab, None, NodeResponse(1, "a change is under way", True), lambda: group(lab, FOUR, 2))
     assert await outcome(lead, "add n4") == "done"
     assert nodes.asked == [("n1", "add", "n4")] * 3
-    lead, _ = over(lab, OrderResult(1, "needs at least one voter", False))
+    lead, _ = over(lab, NodeResponse(1, "needs at least one voter", False))
     assert await outcome(lead, "remove n1,n2,n3,n4") == "rejected"
 
 
@@ -76,7 +76,7 @@ async def test_change_that_already_holds_is_needless_and_not_sent(lab: FakeLab) 
 
 
 async def test_change_lost_with_its_leader_is_sent_to_the_next(lab: FakeLab) -> None:
-    def forgotten() -> OrderResult:
+    def forgotten() -> NodeResponse:
         group(lab, FOUR, 2, committed=False)
         asyncio.get_running_loop().call_soon(lambda: (lab.leads("n2", 2), group(lab, THREE, 1, term=2)))
         return DONE
@@ -100,7 +100,7 @@ async def test_change_known_to_the_next_leader_is_not_resent(lab: FakeLab) -> No
 async def test_changes_are_applied_in_request_order(lab: FakeLab) -> None:
     five = Membership(("n1", "n2", "n3", "n4", "n5"))
     lead, nodes = over(
-        lab, OrderResult(1, "a change is under way", True), lambda: group(lab, FOUR, 2), lambda: group(lab, five, 3)
+        lab, NodeResponse(1, "a change is under way", True), lambda: group(lab, FOUR, 2), lambda: group(lab, five, 3)
     )
     await asyncio.gather(outcome(lead, "add n4"), outcome(lead, "add n5"))
     assert [argument for _, _, argument in nodes.asked] == ["n4", "n4", "n5"]
@@ -108,7 +108,7 @@ async def test_changes_are_applied_in_request_order(lab: FakeLab) -> None:
 
 async def test_timeout_fails_the_request(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(leader_requests, "COMMAND_TIMEOUT_US", SECOND // 50)
-    for answer in (None, OrderResult(1, "handing over to n2", True), lambda: group(lab, FOUR, 2, committed=False)):
+    for answer in (None, NodeResponse(1, "handing over to n2", True), lambda: group(lab, FOUR, 2, committed=False)):
         lead, _ = over(lab, *[answer] * 10_000)
         assert await outcome(lead, "add n4") == "failed"
     lab.order("pause n1")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.telemetry.events import AckedCounted
+from cluster.telemetry.events import AckedWritesVerified
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
@@ -21,7 +21,7 @@ def _has_voters(view: ClusterView, *voters: str) -> bool:
     group = view.group
     return (
         group is not None
-        and group.committed
+        and group.is_committed
         and group.membership.is_settled
         and set(group.membership.voters) == {*voters}
     )
@@ -52,7 +52,7 @@ async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
     await lab.until(lambda view: view.ops is not None and view.ops.ok > before + 10)
     await lab.order("heal")
     await lab.until(lambda view: view.acked is not None)
-    assert [counted.lost for counted in lab.all_of(AckedCounted)] == [0]
+    assert [counted.lost for counted in lab.all_of(AckedWritesVerified)] == [0]
 
 
 @pytest.mark.exhaustive
@@ -61,7 +61,7 @@ async def test_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
     await lab.fault("crash n3")
     await lab.until(lambda view: view.nodes["n3"].process == "down" and find_running_leader(view) not in (None, "n3"))
     await lab.until(
-        lambda view: view.group is not None and view.group.committed and view.group.node == find_running_leader(view)
+        lambda view: view.group is not None and view.group.is_committed and view.group.node == find_running_leader(view)
     )
     await lab.order("replace n3 n4")
     await lab.until(lambda view: _has_voters(view, "n1", "n2", "n4"))

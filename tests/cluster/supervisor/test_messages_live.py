@@ -29,7 +29,7 @@ def _all_follow(view: ClusterView) -> bool:
 
 
 async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
-    lab = await labs.open(LabSpec(nodes=3, seed=7, turns=True), stand=False)
+    lab = await labs.open(LabSpec(nodes=3, seed=7, tracing=True), stand=False)
     heard: list[TraceBatch] = []
     lab.session.subscribe_to_trace(heard.append)
     view = await lab.until(_all_follow)
@@ -68,7 +68,7 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
 
 
 async def test_buffered_reports_reach_a_later_subscriber(labs: Labs) -> None:
-    lab = await labs.open(LabSpec(nodes=3, seed=7, turns=True), stand=False)
+    lab = await labs.open(LabSpec(nodes=3, seed=7, tracing=True), stand=False)
     lab.session.buffer_trace()
     view = await lab.until(_all_follow)
     await lab.order("put colour blue")

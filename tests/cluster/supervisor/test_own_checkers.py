@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from cluster.clock.lab_clock import LabClock
-from cluster.maelstrom.control import Problem, Severity
-from cluster.supervisor.own.checkers import SUCCESSES_MIN, OwnCheckers
+from cluster.maelstrom.control import Problem, ProblemKind
+from cluster.supervisor.own.checkers import SUCCESSES_MIN, UserNodeCheckers
 from cluster.supervisor.own.crash_logs import find_error
 from cluster.supervisor.own.partition_tracker import NEMESIS
-from cluster.telemetry.control import History
+from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
-from cluster.telemetry.specs import OwnSpec
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import TrafficCounted
 from cluster.telemetry.view import EMPTY
 
@@ -21,11 +21,11 @@ from cluster.telemetry.view import EMPTY
 class Run:
     """A lin-kv run with the given number of successful writes."""
 
-    checkers_type = OwnCheckers
+    checkers_type = UserNodeCheckers
 
     def __init__(self, writes=SUCCESSES_MIN, **options):
         self.events = []
-        spec = OwnSpec(command=(), **options)
+        spec = UserNodeOptions(command=(), **options)
         self.checkers = self.checkers_type(spec, self.events.append, lambda line: None, LabClock())
         self.value = "1" if writes else None
         for _ in range(writes):
@@ -34,7 +34,7 @@ class Run:
     def operate(self, f, value, outcome, result, error="", is_final=False):
         invocation = HistoryLine(1, "invoke", f, "0", value, 1, "n0", is_final=is_final)
         completion = HistoryLine(1, outcome, f, "0", result, 2, "n0", error, is_final=is_final)
-        self.checkers.add_history(History((invocation, completion), ()), 2)
+        self.checkers.add_history(HistoryBatch((invocation, completion), ()), 2)
 
     def partition(self, number, by="you", ends=True):
         self.checkers.handle_event(FaultBegan(0, number, "cut", "", "", ("n0",), 0, by))
@@ -86,10 +86,10 @@ async def test_cas_mismatch_does_not_reduce_availability(error, state):
 @pytest.mark.parametrize(
     ("severity", "violated", "is_vacuous"),
     [
-        (Severity.WARNING, [], False),
-        (Severity.UNSUPPORTED, [], True),
-        (Severity.VIOLATION, ["protocol"], False),
-        (Severity.TWO_LEADERS, ["election safety"], False),
+        (ProblemKind.WARNING, [], False),
+        (ProblemKind.UNSUPPORTED, [], True),
+        (ProblemKind.VIOLATION, ["protocol"], False),
+        (ProblemKind.TWO_LEADERS, ["election safety"], False),
     ],
 )
 async def test_severity_of_a_problem_determines_the_verdict(severity, violated, is_vacuous):

@@ -46,7 +46,7 @@ async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
             for event in events
             if isinstance(event, RoleReported) and event.role == "leader" and event.node != old
         ]
-        verdicts = [event for event in events if isinstance(event, SuspicionChanged) and event.convicted]
+        verdicts = [event for event in events if isinstance(event, SuspicionChanged) and event.is_suspected]
         return (leaders[0], verdicts[0]) if leaders and verdicts else None
 
     await lab.until(lambda _: happened())

@@ -16,7 +16,7 @@ from cluster.supervisor.profiles import (
     check_spec,
     nodes_of,
     policy_of,
-    state_interval_us,
+    state_report_interval_us,
     voters_of,
     with_quick_first_election,
 )
@@ -40,7 +40,7 @@ def test_large_clusters_use_longer_intervals_and_timeouts(profile: str) -> None:
     slower = many.gossip.interval_us / few.gossip.interval_us
     for field in ("std_floor_us", "acceptable_pause_us", "first_estimate_us", "timeout_us"):
         assert getattr(many.detect, field) == round(getattr(few.detect, field) * slower)
-    assert state_interval_us(LabSpec(nodes=21)) > state_interval_us(LabSpec(nodes=20))
+    assert state_report_interval_us(LabSpec(nodes=21)) > state_report_interval_us(LabSpec(nodes=20))
 
 
 @pytest.mark.parametrize("profile", PROFILES)

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS
-from cluster.maelstrom.control import Problem, Severity
+from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.servers.model import Server, ServerFile
 from cluster.supervisor.own.checkers import SUCCESSES_MIN
 from cluster.supervisor.servers.checkers import ServerCheckers
-from cluster.telemetry.control import History
+from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 from tests.cluster.supervisor.test_own_checkers import Run
@@ -27,7 +27,7 @@ class ServerRun(Run):
 
     def access_slot(self, f, outcome, value, node="n1"):
         lines = (HistoryLine(2, kind, f, "slot/1", (value,), 1, node) for kind in ("invoke", outcome))
-        self.checkers.add_history(History(tuple(lines), ()), 2)
+        self.checkers.add_history(HistoryBatch(tuple(lines), ()), 2)
 
     def report_leaders(self, times_ms, terms):
         nodes = tuple(NodeTraffic(f"n{n}", role="leader", term=term) for n, term in enumerate(terms, 1))
@@ -92,7 +92,7 @@ async def test_each_overlapping_partition_must_block_traffic(drops, is_vacuous):
 
 async def test_crash_violates_its_own_check():
     run = ServerRun()
-    run.checkers.report_problem(Problem("n1", Severity.CRASH, "db1 exited"))
+    run.checkers.report_problem(Problem("n1", ProblemKind.CRASH, "db1 exited"))
     view = await run.finish()
     assert view.checks["no crashes"].state == "violated"
     assert "protocol" not in view.checks

@@ -29,7 +29,7 @@ def arrivals(view, observer, peer, since_us):
 
 async def test_tuning_reaches_every_node_and_is_replayed(labs, tmp_path):
     recording = str(tmp_path / "a.flt")
-    lab = await labs.open(LabSpec(nodes=4, voters=3, seed=7, record=recording, turns=True, tuning=(("fanout", "2"),)))
+    lab = await labs.open(LabSpec(nodes=4, voters=3, seed=7, record=recording, tracing=True, tuning=(("fanout", "2"),)))
     start = (await lab.until(is_applied_everywhere)).tuning
     assert start.fanout == 2
 

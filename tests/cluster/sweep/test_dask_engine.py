@@ -96,7 +96,7 @@ def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[SweepTot
     had: list[int] = []
 
     def progress(totals: SweepTotals) -> None:
-        if had or totals.seeds < after_seeds:
+        if had or totals.seed_count < after_seeds:
             return
         with Client(here.tcp, set_as_default=False) as client:
             names = {address: worker["name"] for address, worker in client.scheduler_info()["workers"].items()}
@@ -115,7 +115,7 @@ def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
     with farm(tmp_path, "only") as here:
         remote = sweep(SMALL, 0, 3, cluster_engine(here.address))
     local = sweep(SMALL, 0, 3)
-    assert (remote.seeds, remote.trace_hash, remote.exercised) == (4, local.trace_hash, local.exercised)
+    assert (remote.seed_count, remote.trace_hash, remote.counters) == (4, local.trace_hash, local.counters)
 
 
 @pytest.mark.exhaustive
@@ -128,9 +128,9 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     assert had
     assert had[0] > 0
     near = sweep(SMALL, 0, SEEDS - 1)
-    assert far.seeds == near.seeds == SEEDS
+    assert far.seed_count == near.seed_count == SEEDS
     assert far.trace_hash == near.trace_hash
-    assert far.exercised == near.exercised
+    assert far.counters == near.counters
 
 
 @pytest.mark.processes
@@ -143,7 +143,7 @@ def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytes
     assert had
     assert "no workers left" in totals.error_message
     assert totals.interrupted
-    assert 8 <= totals.seeds < SEEDS  # completed seeds are kept
+    assert 8 <= totals.seed_count < SEEDS  # completed seeds are kept
 
 
 @pytest.mark.processes

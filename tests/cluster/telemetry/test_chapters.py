@@ -129,7 +129,7 @@ def test_many_simultaneous_events_are_summarized_by_count() -> None:
 
 
 def test_current_chapter_is_found_by_event_position() -> None:
-    found = of(fault(1, "pause n1", 5 * SECOND), e.PlanChanged(5 * SECOND, FaultPlan(), (("n1", "n2", "n3"),)))
+    found = of(fault(1, "pause n1", 5 * SECOND), e.FaultPlanChanged(5 * SECOND, FaultPlan(), (("n1", "n2", "n3"),)))
     begins = [chapter.event_count for chapter in found.chapters]
     assert [found.chapter_at(told) for told in (0, begins[0], begins[1] - 1, begins[1], 99)] == [0, 1, 1, 2, 2]
 

@@ -61,11 +61,11 @@ def verdict(observer: str, subject: str, at_us: int) -> e.SuspicionChanged:
 
 def cut(at_us: int) -> list[e.Event]:
     links = tuple(
-        LinkFault(a, b, cut=True, lease=4) for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1"))
+        LinkFault(a, b, cut=True, fault_id=4) for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1"))
     )
     return [
         e.FaultBegan(at_us, 4, "cut", "cut n1 | n2,n3", "cut leader | rest", ("n1",), 0, "you"),
-        e.PlanChanged(at_us, FaultPlan(1, links), (("n1",), ("n2", "n3"))),
+        e.FaultPlanChanged(at_us, FaultPlan(1, links), (("n1",), ("n2", "n3"))),
     ]
 
 
@@ -135,20 +135,20 @@ def test_suspicion_is_classified_by_ground_truth_at_the_time(
     before: list[e.Event], observer: str, subject: str, truth: str, late_us: int
 ) -> None:
     seen = folded(*before, verdict(observer, subject, 400_000)).verdicts[-1]
-    assert (seen.truth, seen.detection_us) == (truth, late_us)
+    assert (seen.outcome, seen.detection_us) == (truth, late_us)
 
 
 def test_outbound_partition_makes_a_suspicion_true() -> None:
-    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=1), LinkFault("n1", "n3", cut=True, lease=1)))
+    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, fault_id=1), LinkFault("n1", "n3", cut=True, fault_id=1)))
     began = e.FaultBegan(50, 1, "cut", "cut n1 > n2,n3", "", ("n1",), 0, "you")
-    view = folded(process("n1", "up", 5), began, e.PlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
-    assert (view.verdicts[-1].truth, view.verdicts[-1].detection_us) == ("true", 40)
+    view = folded(process("n1", "up", 5), began, e.FaultPlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
+    assert (view.verdicts[-1].outcome, view.verdicts[-1].detection_us) == ("true", 40)
 
 
 def test_partial_partition_with_a_relay_makes_a_suspicion_false() -> None:
-    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=1),))
-    view = folded(process("n1", "up", 5), e.PlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
-    assert view.verdicts[-1].truth == "false"
+    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, fault_id=1),))
+    view = folded(process("n1", "up", 5), e.FaultPlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
+    assert view.verdicts[-1].outcome == "false"
 
 
 def test_ended_fault_leaves_the_active_list_with_its_residue() -> None:
@@ -192,7 +192,7 @@ def test_rates_are_differences_of_totals() -> None:
 
 def test_view_is_bounded() -> None:
     reigns = [leads("n1", term, term) for term in range(1, 1_500)]
-    beats = [e.Heartbeat(at * 500_000, 0) for at in range(1, 1_000)]
+    beats = [e.SupervisorTick(at * 500_000, 0) for at in range(1, 1_000)]
     view = folded(*reigns, *beats)
     assert (len(view.log), len(view.leader_terms), len(view.series)) == (LOG_LINES_MAX, LEADER_TERMS_MAX, SAMPLES_MAX)
     assert view.log_total == 1_500

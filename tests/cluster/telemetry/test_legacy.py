@@ -119,7 +119,9 @@ def test_unknown_text_leaves_the_cause_unset():
 def test_reader_fills_in_every_cause_of_a_released_recording(tmp_path):
     sample = Path(__file__).parents[2] / "released" / "dcd1897" / "recording-1.flt"
     recording = Recording(shutil.copy(sample, tmp_path))
-    events = [event for event in recording.events(0, recording.count) if isinstance(event, RoleReported | VoteReported)]
+    events = [
+        event for event in recording.events(0, recording.event_count) if isinstance(event, RoleReported | VoteReported)
+    ]
     recording.close()
     assert {RoleEvent.ELECTION_WON, VoteRule.LOG_UP_TO_DATE} <= {event.cause.code for event in events}
 

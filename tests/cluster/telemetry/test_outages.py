@@ -15,7 +15,7 @@ def view_of(*events):
 
 
 def blocked(at_us, *links, sides=(NODES,)):
-    return e.PlanChanged(at_us, FaultPlan(at_us, tuple(LinkFault(*link, cut=True) for link in links)), sides)
+    return e.FaultPlanChanged(at_us, FaultPlan(at_us, tuple(LinkFault(*link, cut=True) for link in links)), sides)
 
 
 def test_pause_and_crash_last_until_the_node_is_up():

@@ -12,8 +12,8 @@ from tests.cluster.telemetry.sample_events import NODES, opened, process, state,
 CUT, WHOLE = (("n1", "n2"), ("n3",)), (NODES,)
 
 
-def _plan(at_us: int, sides: tuple[tuple[str, ...], ...], version: int = 0) -> e.PlanChanged:
-    return e.PlanChanged(at_us, FaultPlan(version), sides)
+def _plan(at_us: int, sides: tuple[tuple[str, ...], ...], version: int = 0) -> e.FaultPlanChanged:
+    return e.FaultPlanChanged(at_us, FaultPlan(version), sides)
 
 
 def _second_cut(*later: e.Event) -> ClusterView:

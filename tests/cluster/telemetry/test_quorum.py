@@ -59,7 +59,10 @@ def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
 
 def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
-    assert [(quorum.status, quorum.voter_count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
+    assert [(quorum.status, quorum.usable_voter_count) for quorum in quorum_statuses(view)] == [
+        (NO_LEADER, 3),
+        (NO_QUORUM, 2),
+    ]
 
 
 def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:
@@ -79,7 +82,7 @@ def test_freeze_does_not_count_as_waiting() -> None:
 
 
 def test_write_wait_is_measured_in_lab_time() -> None:
-    view = fold_all(sample.healthy(), [e.PlanChanged(sample.healthy().now_us, FaultPlan(2, pace=0.1), ())])
+    view = fold_all(sample.healthy(), [e.FaultPlanChanged(sample.healthy().now_us, FaultPlan(2, pace=0.1), ())])
     waits = _leads(_leads(view, 0.1, 1_300, 1_204), 5, 1_310, 1_204)
     assert quorum_statuses(waits)[0].status == QUORUM
     assert quorum_statuses(_leads(waits, 10, 1_320, 1_204))[0].status == NO_WRITES

@@ -55,14 +55,14 @@ def test_leader_is_derived_from_events(events: list[e.Event], leader: NodeId | N
 
 
 def test_roster_tracks_processes_faults_and_partitions() -> None:
-    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=3), LinkFault("n2", "n1", loss=1.0, lease=4)))
+    plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, fault_id=3), LinkFault("n2", "n1", loss=1.0, fault_id=4)))
     roster = build_roster(
         _view(
             process("n2", "down", 5),
             process("n3", "paused", 6),
             role("n1", "leader", 1, 7),
             fault(3, "cut n1 > n2", 8),
-            e.PlanChanged(8, plan, (("n1", "n2", "n3"),)),
+            e.FaultPlanChanged(8, plan, (("n1", "n2", "n3"),)),
         ),
         draw=11,
     )

@@ -33,7 +33,7 @@ def test_commits_use_the_maximum_and_gossip_the_sum() -> None:
     (sample,) = _series(
         state("n1", 10, commit=5, gossip_rounds=3, dropped=(("n2", 4),)),
         state("n2", 20, commit=9, gossip_rounds=2),
-        e.Heartbeat(HALF, 0),
+        e.SupervisorTick(HALF, 0),
     )
     assert (sample.commit_per_s, sample.gossip_per_s, sample.dropped_per_s) == (18.0, 10.0, 8.0)
 
@@ -41,22 +41,24 @@ def test_commits_use_the_maximum_and_gossip_the_sum() -> None:
 def test_restart_causes_no_negative_rate() -> None:
     series = _series(
         state("n1", 10, commit=90, gossip_rounds=50),
-        e.Heartbeat(HALF, 0),
+        e.SupervisorTick(HALF, 0),
         process("n1", "down", HALF + 5),
         process("n1", "up", HALF + 6, epoch=2),
         state("n1", HALF + 10, epoch=2),
-        e.Heartbeat(2 * HALF, 0),
+        e.SupervisorTick(2 * HALF, 0),
     )
     assert (series[-1].commit_per_s, series[-1].gossip_per_s) == (0.0, 0.0)
 
 
 @pytest.mark.parametrize(("process_state", "phi"), [("up", 45), ("down", 0), ("paused", 0)])
 def test_highest_suspicion_covers_only_running_nodes(process_state: str, phi: int) -> None:
-    beliefs = (e.Belief("n2", 45, True, 1, 1, 1, -1), e.Belief("n3", -1, True, 1, 1, 1, -1))
-    (sample,) = _series(state("n1", 10, beliefs=beliefs), process("n1", process_state, 20), e.Heartbeat(HALF, 0))
+    beliefs = (e.PeerStatus("n2", 45, True, 1, 1, 1, -1), e.PeerStatus("n3", -1, True, 1, 1, 1, -1))
+    (sample,) = _series(
+        state("n1", 10, peer_statuses=beliefs), process("n1", process_state, 20), e.SupervisorTick(HALF, 0)
+    )
     assert sample.phi_max_tenths == phi
 
 
 def test_sample_records_whether_there_was_a_leader() -> None:
-    before, after = _series(e.Heartbeat(HALF, 0), role("n1", "leader", 1, HALF + 5), e.Heartbeat(2 * HALF, 0))
+    before, after = _series(e.SupervisorTick(HALF, 0), role("n1", "leader", 1, HALF + 5), e.SupervisorTick(2 * HALF, 0))
     assert (before.has_leader, after.has_leader) == (False, True)

@@ -20,7 +20,7 @@ def suspects(observer, subject, at_ms):
 def report_of(*events):
     reporter = Reporter(fold_all(EMPTY, [opened_with_tuning(), *up()]))
     reporter.feed(events)
-    return reporter.document()
+    return reporter.build_report()
 
 
 def test_view_has_the_values_in_force_at_each_moment():
@@ -34,7 +34,7 @@ def test_view_has_the_values_in_force_at_each_moment():
 def test_recording_of_an_earlier_release_has_no_tuning():
     reporter = Reporter()
     reporter.feed([opened(), *up(), suspects("n1", "n2", 5)])
-    assert (reporter.view.tuning, reporter.view.tuning_at(0), reporter.document()["tunings"]) == (None, None, [])
+    assert (reporter.view.tuning, reporter.view.tuning_at(0), reporter.build_report()["tunings"]) == (None, None, [])
 
 
 def test_tuning_starts_a_chapter():
@@ -52,7 +52,7 @@ def test_report_compares_suspicions_before_and_after_a_tuning():
         suspects("n3", "n2", 12_000),
         e.FreezeChanged(13 * SECOND, True),
         e.FreezeChanged(100 * SECOND, False),
-        e.Heartbeat(102 * SECOND, 0),
+        e.SupervisorTick(102 * SECOND, 0),
     )
     fields = ("changes", "ended_ms", "duration_ms", "false_suspicions", "false_per_min", "detections")
     assert [tuple(period[field] for field in fields) for period in document["tunings"]] == [

@@ -10,13 +10,13 @@ import pytest
 from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Operation, Put, Reply, Scan, SessionOpened
 from cluster.core.types import KEY_BYTES_MAX, SECOND, Micros
 from cluster.telemetry.control import (
-    AckedCountResult,
+    AckedWritesResult,
     ControlMessage,
-    CountAcked,
-    History,
-    RunOnce,
-    RunOnceResult,
+    HistoryBatch,
+    OperationResult,
+    RunOperation,
     SetRate,
+    VerifyAckedWrites,
 )
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.specs import WorkloadSpec
@@ -45,7 +45,7 @@ class FakeLink:
 
     @property
     def lines(self) -> list[HistoryLine]:
-        return [line for message in self.sent if isinstance(message, History) for line in message.lines]
+        return [line for message in self.sent if isinstance(message, HistoryBatch) for line in message.lines]
 
 
 class FakeRouter:
@@ -177,7 +177,7 @@ async def test_process_numbers_are_unique_across_clients_and_restarts() -> None:
     spec = WorkloadSpec("c1", {"n1": 1}, ("n1",), b"s", "/", 1, 0.0)
     clients = [
         Client(
-            WorkloadSpec(f"c{number}", spec.members, spec.voters, b"s", "/", 1, 0.0, incarnation=life), cast(Any, None)
+            WorkloadSpec(f"c{number}", spec.ports, spec.voters, b"s", "/", 1, 0.0, incarnation=life), cast(Any, None)
         )
         for number in range(1, 33)
         for life in range(3)
@@ -188,7 +188,7 @@ async def test_process_numbers_are_unique_across_clients_and_restarts() -> None:
 async def test_only_completed_operations_have_a_latency() -> None:
     bench = Bench(Reply("ok"), REFUSED, UNKNOWN)
     await bench.operate(Put("a", "1"), Put("b", "2"), Put("c", "3"))
-    latencies = [message.latencies_us for message in bench.link.sent if isinstance(message, History)]
+    latencies = [message.latencies_us for message in bench.link.sent if isinstance(message, HistoryBatch)]
     assert [len(each) for each in latencies] == [0, 1, 0, 0, 0, 0]
 
 
@@ -208,8 +208,8 @@ async def test_loss_check_scans_the_clients_own_slots() -> None:
     key = "slot"
     bench = Bench(Reply("ok", items=((key, "4"),)))
     bench.client._acknowledged.acknowledge(key, 5)
-    answer = await bench.answered(CountAcked(9))
-    assert isinstance(answer, AckedCountResult)
+    answer = await bench.answered(VerifyAckedWrites(9))
+    assert isinstance(answer, AckedWritesResult)
     assert (answer.request, answer.acked, answer.lost, answer.complete) == (9, 1, 1, True)
     assert len(answer.examples) == 1
     (scan,) = bench.route.asked
@@ -221,40 +221,40 @@ async def test_loss_check_reports_an_unreadable_cluster(monkeypatch: pytest.Monk
     monkeypatch.setattr(client_module, "_SCAN_RETRY_DELAY_S", 0.0)
     bench = Bench(UNKNOWN)
     bench.client._acknowledged.acknowledge("slot", 5)
-    assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 1, 0, (), complete=False)
+    assert await bench.answered(VerifyAckedWrites(9)) == AckedWritesResult(9, 1, 0, (), complete=False)
     assert len(bench.route.asked) == client_module._SCAN_ATTEMPTS
 
 
 async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_module, "_SCAN_RETRY_DELAY_S", 0.0)
     bench = Bench(REFUSED, REFUSED, Reply("ok"))
-    assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 0, 0, (), complete=True)
+    assert await bench.answered(VerifyAckedWrites(9)) == AckedWritesResult(9, 0, 0, (), complete=True)
 
 
 @pytest.mark.parametrize(
     ("order", "reply", "outcome", "text"),
     [
-        (RunOnce(1, "put", "k", "v", ""), Reply("ok", revision=7), "ok", "written by n2, revision 7"),
+        (RunOperation(1, "put", "k", "v", ""), Reply("ok", revision=7), "ok", "written by n2, revision 7"),
         (
-            RunOnce(1, "get", "k", "", "linearizable"),
+            RunOperation(1, "get", "k", "", "linearizable"),
             Reply("ok", value="v", revision=7),
             "ok",
             "k = v (n2, revision 7)",
         ),
         (
-            RunOnce(1, "get", "k", "", "serializable"),
+            RunOperation(1, "get", "k", "", "serializable"),
             Reply("ok", revision=7),
             "ok",
             "k does not exist (n2, revision 7)",
         ),
-        (RunOnce(1, "put", "k", "v", "", 1), REFUSED, "fail", "not leader (request sent to n2)"),
-        (RunOnce(1, "put", "k", "v", "", 1), Reply("unknown"), "unknown", "no reason given (request sent to n2)"),
-        (RunOnce(1, "get", "k", "", "linearizable", 1), UNKNOWN, "fail", "timeout (request sent to n2)"),
+        (RunOperation(1, "put", "k", "v", "", 1), REFUSED, "fail", "not leader (request sent to n2)"),
+        (RunOperation(1, "put", "k", "v", "", 1), Reply("unknown"), "unknown", "no reason given (request sent to n2)"),
+        (RunOperation(1, "get", "k", "", "linearizable", 1), UNKNOWN, "fail", "timeout (request sent to n2)"),
     ],
 )
-async def test_operator_request_is_executed(order: RunOnce, reply: Reply, outcome: str, text: str) -> None:
+async def test_operator_request_is_executed(order: RunOperation, reply: Reply, outcome: str, text: str) -> None:
     bench = Bench(reply)
-    assert await bench.answered(order) == RunOnceResult(1, outcome, text, reply.value)
+    assert await bench.answered(order) == OperationResult(1, outcome, text, reply.value)
     assert bench.link.lines == []  # it is not part of the checked history
 
 
@@ -263,8 +263,8 @@ async def test_operator_request_is_retried_until_it_completes(verb: str, monkeyp
     """Retries outlast dead nodes, an election and a lost response, and the write is still applied only once."""
     monkeypatch.setattr(kv_module, "_RETRY_DELAY_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))
-    answer = await bench.answered(RunOnce(1, verb, "k", "v", "linearizable", 60 * SECOND))
-    assert isinstance(answer, RunOnceResult)
+    answer = await bench.answered(RunOperation(1, verb, "k", "v", "linearizable", 60 * SECOND))
+    assert isinstance(answer, OperationResult)
     assert answer.outcome == "ok"
     asked = [operation for operation in bench.route.asked if not isinstance(operation, OpenSession)]
     assert asked == [InSession(7, 1, 1, Put("k", "v")) if verb == "put" else Get("k")] * 33
@@ -272,8 +272,8 @@ async def test_operator_request_is_retried_until_it_completes(verb: str, monkeyp
 
 async def test_oversized_key_is_never_sent() -> None:
     bench = Bench(Reply("ok"))
-    answer = await bench.answered(RunOnce(1, "put", "k" * (KEY_BYTES_MAX + 1), "v", ""))
-    assert answer == RunOnceResult(1, "fail", f"key exceeds {KEY_BYTES_MAX} bytes")
+    answer = await bench.answered(RunOperation(1, "put", "k" * (KEY_BYTES_MAX + 1), "v", ""))
+    assert answer == OperationResult(1, "fail", f"key exceeds {KEY_BYTES_MAX} bytes")
     assert bench.route.asked == []
 
 

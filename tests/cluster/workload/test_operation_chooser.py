@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import SECOND
-from cluster.telemetry.history_line import SLOT_PREFIX
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.workload.operation_chooser import (
     HOT_KEY_COUNT,
     OPERATIONS_PER_KEY,
@@ -105,7 +105,7 @@ def test_slots_are_unique_across_clients_restarts_and_labs() -> None:
         for secret in (b"run", b"other run")
     }
     assert len(prefixes) == 8
-    assert all(prefix.startswith(SLOT_PREFIX) and prefix.endswith("/") for prefix in prefixes)
+    assert all(prefix.startswith(SINGLE_WRITER_KEY_PREFIX) and prefix.endswith("/") for prefix in prefixes)
     assert not any(one != other and one.startswith(other) for one in prefixes for other in prefixes)
 
 

@@ -97,7 +97,9 @@ def test_rejection_is_required_only_with_a_shared_counter(tmp_path: Path) -> Non
     everything = build_traffic(lambda _user, _number: True)
     local = run(tmp_path / "local", *everything, changed={"limiter": "local"})
     assert (local.verdict, set(local.coverage.values())) == ("FAIL", {True})
-    assert run(tmp_path / "central", *everything).conditions()["mallory's excess requests were rejected"] is False
+    assert (
+        run(tmp_path / "central", *everything).labelled_coverage()["mallory's excess requests were rejected"] is False
+    )
 
 
 def test_user_below_the_limit_must_not_be_rejected(tmp_path: Path) -> None:

@@ -46,7 +46,7 @@ class Case(msgspec.Struct, frozen=True):
 
 def sample_case(slug: str, seed: int) -> Case:
     rng = Random(f"{slug} {seed}")
-    kind = KINDS[(load_incident(slug).spec.scenario.n + seed) % len(KINDS)]
+    kind = KINDS[(load_incident(slug).spec.scenario.number + seed) % len(KINDS)]
     # Squaring favours early times, because many runs end long before their maximum duration.
     at = -1.0 if rng.randrange(_DURING_SETUP_ONE_IN) == 0 else rng.random() ** 2
     ms = rng.randint(_SHORTEST_MS, _LONGEST_MS)

@@ -122,7 +122,7 @@ def test_uncovered_or_unfinished_run_is_inconclusive(tmp_path: Path, changed: di
 def test_bound_that_was_never_reached_is_inconclusive(tmp_path: Path) -> None:
     all_packed = packed(first_orders(20, 15), 35)
     assert (
-        run(tmp_path, first_orders(20, 15), (-15, -15), ledger_warehouse=all_packed).conditions()[
+        run(tmp_path, first_orders(20, 15), (-15, -15), ledger_warehouse=all_packed).labelled_coverage()[
             "at least one order was rejected"
         ]
         is False

@@ -47,8 +47,8 @@ def print_truth(run_dir: Path, samples: int) -> None:
             for line in group[:samples]:
                 at_s = (line.at_ns - observation.began_ns) / 1e9
                 print(f"  {mark} {at_s:6.2f} {line.file}:{line.number} {line.text[:140]}")
-    for rule in spec.drill.evidence:
-        print(f"rule {rule.source or rule.gap}: {len(resolver.select_evidence(rule))} lines")
+    for rule in spec.drill.evidence_rules:
+        print(f"rule {rule.source or rule.gap_process}: {len(resolver.select_evidence(rule))} lines")
     count = sum(map(len, truth.evidence.values()))
     print(f"evidence: {count} of {len(observation.lines)} lines ({count / max(1, len(observation.lines)):.0%})")
     print(f"details: {', '.join(truth.details)}")

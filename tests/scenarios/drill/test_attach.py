@@ -77,9 +77,9 @@ async def test_instructor_can_hint_take_notes_and_hold_the_drill(shift: FakeSess
         await asked(role, "hint  who is silent?", "hint sent")
         await asked(role, "note slow start", "note saved")
         await asked(role, "Wait", "the next request batch is on hold")
-        assert shift.is_held
+        assert shift.is_paused
         await asked(role, "go", "drill resumed")
-        assert not shift.is_held
+        assert not shift.is_paused
         await asked(role, "hint", "hint: missing TEXT")
         await asked(role, "set fire", "unknown command 'set'")
     assert [(remark.kind, remark.text) for remark in shift.remarks] == [
@@ -122,9 +122,9 @@ async def test_detaching_instructor_releases_the_hold(shift: FakeSession) -> Non
     async with serve_drill(shift, CARD, PLAN), seated("observer") as observer:
         async with seated("instructor") as instructor:
             await asked(instructor, "wait", "the next request batch is on hold")
-            assert shift.is_held
+            assert shift.is_paused
         await asked(observer, "go", "observers cannot send commands")  # by then, the drill has noticed
-        assert not shift.is_held
+        assert not shift.is_paused
 
 
 @pytest.mark.parametrize("line", ["hint it is the lock", "wait"])
@@ -132,7 +132,7 @@ async def test_observer_cannot_send_commands(shift: FakeSession, line: str) -> N
     async with serve_drill(shift, CARD, PLAN), seated("observer") as role:
         await asked(role, line, "observers cannot send commands")
     assert not shift.remarks
-    assert not shift.is_held
+    assert not shift.is_paused
 
 
 @pytest.mark.parametrize("role", ["instructor", "observer"])

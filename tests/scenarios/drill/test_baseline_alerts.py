@@ -18,7 +18,7 @@ from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
-COMPARING = [card for card in load_specs() if any(alert.against for alert in card.drill.alert_rules)]
+COMPARING = [card for card in load_specs() if any(alert.compare_to for alert in card.drill.alert_rules)]
 # The baselines of these incidents have no faults, and also no rollout or burst.
 DOING_LESS = [card for card in load_specs() if card.faults and any(proc.baseline_args for proc in card.processes)]
 
@@ -33,8 +33,8 @@ def test_only_an_affected_batch_pages(card: IncidentSpec, seed: int, real_runs: 
         return Records(Path(real_runs.outcome(card.slug, variant, without=without, seed=seeds[batch]).run_dir))
 
     first = records(0, before, spec_sections_omitted_in_baseline(card))
-    plain = [replace(alert, against="") for alert in card.drill.alert_rules]
-    usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in replay_alerts(plain, first)}
+    plain = [replace(alert, compare_to="") for alert in card.drill.alert_rules]
+    usual = {watch.alert.name: watch.tested_value(first.ended_ns()) or 0 for watch in replay_alerts(plain, first)}
     batches = {
         "quiet": records(1, before, spec_sections_omitted_in_baseline(card)),
         "struck": records(2, "broken"),

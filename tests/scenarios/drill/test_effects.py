@@ -13,10 +13,10 @@ from scenarios.drill.effects import (
     FORMAT,
     Effects,
     Measurement,
+    changes_to_fixed_variant,
     find_minimal_fix,
-    fixed_settings,
     load_effects,
-    read,
+    read_local,
     read_shipped,
     save,
 )
@@ -71,7 +71,9 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
         Measurement(("e=1",), "FAIL", 10, 0.9),
         Measurement(("f=1",), "PASS", 0, 1.0),
     )
-    assert replace(FOUND, single_settings=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_settings == ("c=1",)
+    assert replace(FOUND, single_change_runs=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_changes == (
+        "c=1",
+    )
 
 
 @pytest.mark.parametrize(
@@ -82,7 +84,7 @@ def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: 
     varying = replace(FOUND, unmitigated=Measurement((), "FAIL", 11, 1.0), repeat_violations=(14, 15, 12))
     one = Measurement(("c=1",), "FAIL", violations, 1.0)
     assert varying.classify(one) == does
-    assert replace(varying, single_settings=(one,)).neutral_settings == (("c=1",) if 11 <= violations <= 15 else ())
+    assert replace(varying, single_change_runs=(one,)).neutral_changes == (("c=1",) if 11 <= violations <= 15 else ())
 
 
 def test_local_measurements_override_the_shipped_ones(tmp_path: Path) -> None:
@@ -101,12 +103,12 @@ def test_shipped_effects_match_the_spec(found: Effects) -> None:
     """After renaming or removing a setting, run `faultline matrix SLUG --seed 7 --save` again."""
     card = load_incident(found.slug).spec
     levers = {toggle.name: toggle for toggle in card.settings if not toggle.configures_failure}
-    for one in found.single_settings:
-        name, _, value = one.settings[0].partition("=")
+    for one in found.single_change_runs:
+        name, _, value = one.changes[0].partition("=")
         assert value in levers[name].values
     assert (found.unmitigated.verdict, bool(found.minimal_fix)) == ("FAIL", True)
-    assert {*found.minimal_fix} <= {*fixed_settings(card)}
-    assert {*found.harmless} <= {*found.neutral_settings}
+    assert {*found.minimal_fix} <= {*changes_to_fixed_variant(card)}
+    assert {*found.harmless} <= {*found.neutral_changes}
 
 
 def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
@@ -118,7 +120,7 @@ def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
             tmp_path / kind, card.slug, "broken", {}, [], ledger_merger=[{"kind": kind, "users": users, "mono_ns": 5}]
         )
         found.append(
-            evaluate_metric(card.drill.served.expression, Records(root)) / card.drill.served.fixed
+            evaluate_metric(card.drill.served.expression, Records(root)) / card.drill.served.fixed_variant_value
             if card.drill.served
             else None
         )
@@ -134,7 +136,7 @@ def test_minimal_fix_omits_unneeded_settings() -> None:
 
 def test_only_settings_available_on_call_are_considered() -> None:
     card = load_incident("retry-double-charge").spec
-    assert {one.partition("=")[0] for one in fixed_settings(card)} == {
+    assert {one.partition("=")[0] for one in changes_to_fixed_variant(card)} == {
         "client_key",
         "server_idem",
         "store",
@@ -144,9 +146,9 @@ def test_only_settings_available_on_call_are_considered() -> None:
 
 def test_saved_effects_are_read_back(tmp_path):
     save(tmp_path, FOUND)
-    assert read(tmp_path, FOUND.slug) == FOUND
-    assert read(tmp_path, "double-refund") is None
-    assert read(None, FOUND.slug) is None
+    assert read_local(tmp_path, FOUND.slug) == FOUND
+    assert read_local(tmp_path, "double-refund") is None
+    assert read_local(None, FOUND.slug) is None
 
 
 @pytest.mark.parametrize(
@@ -156,7 +158,7 @@ def test_unusable_effects_file_is_reported_and_the_shipped_one_is_used(tmp_path,
     path = save(tmp_path, FOUND)
     path.write_text(content)
     with pytest.raises(error):
-        read(tmp_path, FOUND.slug)
+        read_local(tmp_path, FOUND.slug)
     warnings = []
     assert load_effects(tmp_path, FOUND.slug, warnings.append) == read_shipped(FOUND.slug)
     (warning,) = warnings

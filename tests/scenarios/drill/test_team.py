@@ -233,7 +233,7 @@ def test_named_instructor_can_still_resume_at_the_command_limit() -> None:
     with pytest.raises(UsageError, match=str(COMMANDS_MAX)):
         instructor.execute("note late", ignore)
     instructor.execute("resume", ignore)
-    assert not session.is_held
+    assert not session.is_paused
 
 
 def test_pause_names_the_instructor_while_it_lasts_and_afterwards() -> None:
@@ -249,7 +249,7 @@ def test_pause_with_a_target_does_not_pause_the_drill() -> None:
     session = create_team_session()
     with pytest.raises(UsageError, match="inject pause payd 3s"):
         Instructor(session).execute("pause payd 3s", ignore)
-    assert not session.is_held
+    assert not session.is_paused
 
 
 async def test_pause_lasts_until_the_last_instructor_leaves() -> None:
@@ -263,8 +263,8 @@ async def test_pause_lasts_until_the_last_instructor_leaves() -> None:
         while await client.messages.get() is not None:
             pass
     assert session.instructors == {instructor}
-    assert session.is_held
+    assert session.is_paused
     instructor.leave()
-    assert not session.is_held
+    assert not session.is_paused
     with pytest.raises(NotPermitted):
         instructor.execute("pause", ignore)

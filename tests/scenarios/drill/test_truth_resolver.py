@@ -96,7 +96,7 @@ def resolve(outcome, **drill) -> GroundTruth:
 )
 def test_evidence_rule_selects_visible_lines(outcome, keys, expected):
     rule = EvidenceRule(**{"source": "trace:lock.acquired", **keys})
-    assert resolve(outcome, evidence=(rule,), cited_evidence=False).evidence == expected
+    assert resolve(outcome, evidence=(rule,), accepts_cited_records=False).evidence == expected
 
 
 def test_evidence_includes_cited_lines_and_an_example_of_each_rule(outcome):
@@ -172,9 +172,9 @@ def test_failed_or_damaged_run_has_no_ground_truth(tmp_path):
 def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
     faults = (
         Fault(do="cut", target="w1 w2 | payd"),
-        Fault(do="pause", target="w1", ms="ttl_ms * 2.5"),
-        Fault(do="kill", target="kv.leader", ms=700),
-        Fault(do="kill", target="kv.leader", ms=700),
+        Fault(do="pause", target="w1", duration_ms="ttl_ms * 2.5"),
+        Fault(do="kill", target="kv.leader", duration_ms=700),
+        Fault(do="kill", target="kv.leader", duration_ms=700),
         Fault(do="drop_response", target="w2 > fraud"),
         Fault(do="drop_response", target="w1 > fraud"),
     )
@@ -192,7 +192,7 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
         fault_line(3, "ended", 9.7),
         fault_line(0, "ended", 21),
     ]
-    spec = replace(SPEC, faults=faults, drill=DrillSpec(detail=DetailQuestion(question="?", answer="link")))
+    spec = replace(SPEC, faults=faults, drill=DrillSpec(detail=DetailQuestion(question="?", answer_kind="link")))
     truth = find_ground_truth(spec, write_run(tmp_path, faults=log))
     assert truth.faults == (
         InjectedFault(0.0, "network partition between {w1, w2} and payd until the end of the batch"),
@@ -204,7 +204,7 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
 
 
 def test_fault_that_ends_early_is_described_with_its_real_duration(tmp_path):
-    spec = replace(SPEC, faults=(Fault(do="pause", target="w1", ms=8_000),), drill=DrillSpec())
+    spec = replace(SPEC, faults=(Fault(do="pause", target="w1", duration_ms=8_000),), drill=DrillSpec())
     log = [fault_line(0, "landed", 4, who=["w1"]), fault_line(0, "ended", 10.9)]
     truth = find_ground_truth(spec, write_run(tmp_path, faults=log))
     assert truth.faults == (InjectedFault(3.0, "w1 paused for 6.9 s"),)
@@ -252,7 +252,7 @@ def test_answer_may_repeat_the_words_of_the_question():
 
 
 def test_example_of_a_gap_is_the_line_that_ends_it(outcome):
-    rule = EvidenceRule(gap="w1", shows="w1 resumes")
+    rule = EvidenceRule(gap_process="w1", shows="w1 resumes")
     assert resolve(outcome, evidence=(rule,)).examples == (EvidenceExample("trace/w1", 5, "w1 resumes"),)
 
 

@@ -158,4 +158,4 @@ def test_duplicate_record_is_malformed_and_file_order_is_ignored(tmp_path: Path)
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any], why: str) -> None:
     outcome = judged(storm_run(tmp_path, **changed))
     assert outcome.verdict == "VACUOUS"
-    assert not outcome.conditions()[why]
+    assert not outcome.labelled_coverage()[why]

@@ -138,7 +138,7 @@ def test_double_hold_and_double_sale_are_violations(tmp_path: Path) -> None:
 def test_sale_not_confirmed_to_the_shopper_is_a_violation(tmp_path: Path, kind: str, verdict: str) -> None:
     outcome = judged(leak_run(tmp_path, confirmed=(), outcome_types={"p-6": kind}))
     assert (outcome.verdict, outcome.violations.by_rule) == (verdict, {"sale_without_a_buyer": 1} if kind else {})
-    assert outcome.conditions()["every purchase has a recorded outcome"] is bool(kind)
+    assert outcome.labelled_coverage()["every purchase has a recorded outcome"] is bool(kind)
 
 
 def test_unrequested_sale_is_a_violation(tmp_path: Path) -> None:

@@ -125,7 +125,7 @@ def test_missing_and_unexpected_email_are_violations(tmp_path: Path) -> None:
 
 def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
     outcome = judged(build_run(tmp_path / "late", [*BY_S1, *BY_S3[:2], LATE], done=False))
-    assert (outcome.verdict, outcome.violations.count, outcome.conditions()["all schedulers finished"]) == (
+    assert (outcome.verdict, outcome.violations.count, outcome.labelled_coverage()["all schedulers finished"]) == (
         "VACUOUS",
         0,
         False,

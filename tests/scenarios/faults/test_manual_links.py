@@ -72,7 +72,7 @@ class Run:
 def test_manual_partition_is_logged_and_healed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("cut w1 | payd redis") == "partition w1 | payd redis"
-    assert all(rule.fault.cut for injector in (run.calls, run.bytes) for rule in injector.rules.values())
+    assert all(rule.impairment.cut for injector in (run.calls, run.bytes) for rule in injector.rules.values())
     assert Records(tmp_path).manual_action_log() == ("cut w1 | payd redis",)
     assert run.heal() == "heal w1 | payd redis"
     assert run.told == [("landed", "cut", "w1 | payd redis"), ("ended", "cut", "w1 | payd redis")]
@@ -91,13 +91,13 @@ def test_faults_compose_and_end_independently(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("slow w1>redis 80ms ±20ms")
     run.obey("slow redis 5ms")
-    assert {pair: rule.fault.delay_us for pair, rule in run.bytes.rules.items()} == {
+    assert {pair: rule.impairment.delay_us for pair, rule in run.bytes.rules.items()} == {
         ("w1", "redis"): 85_000,
         ("redis", "w1"): 5_000,
     }
     run.obey("loss w1>payd 20%")
     run.obey("isolate payd")
-    fault = run.calls.rules["w1", "payd"].fault
+    fault = run.calls.rules["w1", "payd"].impairment
     assert (fault.cut, round(fault.loss, 6)) == (True, 0.2)
     assert run.heal("payd") == "heal w1 > payd, payd | all others"
     assert run.calls.rules == {}

@@ -95,7 +95,14 @@ async def test_responses_are_held_per_value_and_others_pass(tmp_path: Path) -> N
 
 
 async def test_manual_and_planned_faults_count_hits_separately(tmp_path: Path) -> None:
-    card = Fault(do="hold_response", target="checkout > payd", at_ms=0, ms=100, where={"payment": ("p-1",)}, hits=1)
+    card = Fault(
+        do="hold_response",
+        target="checkout > payd",
+        at_ms=0,
+        duration_ms=100,
+        where={"payment": ("p-1",)},
+        times_per_value=1,
+    )
     run = Run(tmp_path, card)
     run.timeline.start_initial_steps()
     run.applied()
@@ -121,11 +128,11 @@ async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp
     for _ in range(3):
         run.timeline.on_trace_event("pay.before", "w1")
     arm = run.timeline.arm_manually("pay.before", "w1", "pause", 2_000.0)
-    assert (arm.failpoint, arm.action, arm.nth, arm.ms) == ("pay.before", "pause", 1, 2_000.0)
+    assert (arm.failpoint, arm.action, arm.nth, arm.delay_ms) == ("pay.before", "pause", 1, 2_000.0)
     assert run.timeline.arm_messages("w1") == [arm]  # armed again if the process restarts first
     assert run.told == []  # armed, but not yet in effect
     run.timeline.on_trace_event("pay.before", "w1")
-    run.timeline.on_failpoint("w1", arm.step, "")
+    run.timeline.on_failpoint("w1", arm.fault_index, "")
     assert run.signals == []  # the process stops itself
     run.timeline.processes.on_stopped("w1", 7)
     assert run.told == [("landed", "pause", -1)]
@@ -136,5 +143,5 @@ async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp
 async def test_a_delay_by_hand_marks_the_run_as_changed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     arm = run.timeline.arm_manually("pay.before", "w1", "delay", 80.0)
-    run.timeline.on_failpoint("w1", arm.step, "")
+    run.timeline.on_failpoint("w1", arm.fault_index, "")
     assert Records(tmp_path).manual_action_log() == ("delay w1",)

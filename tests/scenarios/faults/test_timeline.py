@@ -20,13 +20,18 @@ from scenarios.spec.faults import Fault
 from scenarios.spec.link_rules import LinkRule
 from scenarios.spec.link_targets import DirectedLink
 
-AT_LINE = Fault(on="failpoint:pay.before@w1", do="pause", target="w1", ms="ttl_ms * 2", nth=3, hold=True)
-ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", ms="ttl_ms", nth=2)
-KILLS = tuple(Fault(on="failpoint:refund.committed@r", do="kill", target="r", ms="1", nth=nth) for nth in (2, 4))
-TWO_PAUSES = tuple(
-    Fault(on=f"trace:{event}@w2", do="pause", target="w1", ms=ms) for event, ms in (("first", 1), ("second", 60_000))
+AT_LINE = Fault(
+    on="failpoint:pay.before@w1", do="pause", target="w1", duration_ms="ttl_ms * 2", nth=3, block_earlier_hits=True
 )
-CUT = Fault(on="trace:lock.acquired@w2", do="cut", target="w1 | redis", ms="ttl_ms")
+ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", duration_ms="ttl_ms", nth=2)
+KILLS = tuple(
+    Fault(on="failpoint:refund.committed@r", do="kill", target="r", duration_ms="1", nth=nth) for nth in (2, 4)
+)
+TWO_PAUSES = tuple(
+    Fault(on=f"trace:{event}@w2", do="pause", target="w1", duration_ms=ms)
+    for event, ms in (("first", 1), ("second", 60_000))
+)
+CUT = Fault(on="trace:lock.acquired@w2", do="cut", target="w1 | redis", duration_ms="ttl_ms")
 
 
 class Kernel:
@@ -83,7 +88,7 @@ def phases(tmp_path: Path) -> list[tuple[int, str]]:
 async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, AT_LINE)
-    assert timeline.arm_messages("w1") == [Arm("pay.before", "pause", nth=3, hold=True, ms=10.0)]
+    assert timeline.arm_messages("w1") == [Arm("pay.before", "pause", nth=3, block_earlier_hits=True, delay_ms=10.0)]
     assert timeline.arm_messages("w2") == []
     for _ in range(3):
         timeline.on_trace_event("pay.before", "w1")
@@ -117,20 +122,22 @@ async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
     await kernel.undoing.wait()
     assert kernel.restarts == ["r"]
     timeline.processes.on_started("r", 8)
-    assert [(arm.step, arm.nth) for arm in timeline.arm_messages("r")] == [
+    assert [(arm.fault_index, arm.nth) for arm in timeline.arm_messages("r")] == [
         (1, 2)
     ]  # two of the four hits came before the restart
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
 
 
 def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
-    slow = Fault(on="failpoint:pay.in_flight@r", do="delay", target="r", ms=900, where={"payment": ("p-1", "p-2")})
+    slow = Fault(
+        on="failpoint:pay.in_flight@r", do="delay", target="r", duration_ms=900, where={"payment": ("p-1", "p-2")}
+    )
     timeline = timeline_of(Kernel(), tmp_path, slow)
     assert timeline.arm_messages("r") == [
-        Arm("pay.in_flight", "delay", ms=900.0, field="payment", hits_left={"p-1": 1, "p-2": 1})
+        Arm("pay.in_flight", "delay", delay_ms=900.0, match_field="payment", hits_left_by_value={"p-1": 1, "p-2": 1})
     ]
     timeline.on_failpoint("r", 0, "p-2")
-    assert timeline.arm_messages("r")[0].hits_left == {"p-1": 1}
+    assert timeline.arm_messages("r")[0].hits_left_by_value == {"p-1": 1}
     timeline.on_failpoint("r", 0, "p-1")
     assert timeline.arm_messages("r") == []
     assert [(line["phase"], line["value"]) for line in Records(tmp_path).fault_log()] == [
@@ -194,7 +201,9 @@ async def test_dead_process_is_no_longer_held(tmp_path: Path) -> None:
 async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
     """The operator killed it first. The step still lasts its full time, and the longer of the two applies."""
     kernel = Kernel()
-    kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 250)))
+    kills = (
+        Fault(on=f"trace:{event}@w2", do="kill", target="w1", duration_ms=ms) for event, ms in (("a", 1), ("b", 250))
+    )
     timeline = timeline_of(kernel, tmp_path, *kills)
     assert not timeline.processes.on_exited("w1", -signal.SIGKILL, 1)
     timeline.on_trace_event("b", "w2")
@@ -222,7 +231,9 @@ async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path
 
 async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -> None:
     kernel = Kernel()
-    early, late = (Fault(at_ms=at, do="pause", target=target, ms=60_000) for at, target in ((0, "w1"), (1, "w2")))
+    early, late = (
+        Fault(at_ms=at, do="pause", target=target, duration_ms=60_000) for at, target in ((0, "w1"), (1, "w2"))
+    )
     timeline = timeline_of(kernel, tmp_path, early, late)
     timeline.start_initial_steps()
     assert kernel.signals == [("w1", signal.SIGSTOP)]
@@ -269,7 +280,7 @@ async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) 
     assert phases(tmp_path) == []
     [(version, rules)] = injector.applied_rules
     assert set(rules) == injector.pairs
-    assert all(rule.fault.cut for rule in rules.values())
+    assert all(rule.impairment.cut for rule in rules.values())
     timeline.on_rules_applied("x1", version)
     assert phases(tmp_path) == [(0, "landed")]
     await injector.healed.wait()
@@ -287,7 +298,7 @@ async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Pa
     timeline.on_rules_applied("x1", injector.applied_rules[-1][0])  # the last version counts for both
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
     await passed(10)
-    assert {pair for pair, rule in injector.applied_rules[-1][1].items() if rule.fault.cut} == {("w1", "redis")}
+    assert {pair for pair, rule in injector.applied_rules[-1][1].items() if rule.impairment.cut} == {("w1", "redis")}
     timeline.on_rules_applied("x1", injector.applied_rules[-1][0])
     timeline.close()
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended"), (1, "ended")]
@@ -320,7 +331,7 @@ def test_roles_are_computed_when_the_step_begins(tmp_path: Path) -> None:
     kernel = Kernel()
     leader = ["kv1"]
     members: Any = lambda word: tuple(leader) if word == "kv.leader" else (word,)  # noqa: E731
-    faults = (Fault(on="trace:a@w2", do="pause", target="kv.leader", ms=60_000),)
+    faults = (Fault(on="trace:a@w2", do="pause", target="kv.leader", duration_ms=60_000),)
     timeline = Timeline(
         faults, {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )

@@ -52,7 +52,7 @@ class RunningProxy:
         self._version = 0
 
     def obey(self, there: LinkRule = HEALTHY, back: LinkRule = HEALTHY) -> None:
-        self.obey_all(there, replace(back, fault=replace(back.fault, source="b", target="a")))
+        self.obey_all(there, replace(back, impairment=replace(back.impairment, source="b", target="a")))
 
     def obey_all(self, *rules: LinkRule) -> None:
         self._version += 1
@@ -61,7 +61,9 @@ class RunningProxy:
 
     @property
     def caught(self) -> list[tuple[int, str]]:
-        return [(word.step, word.value) for word in self.lived.said if isinstance(word, ResponseIntercepted)]
+        return [
+            (word.fault_index, word.operation_id) for word in self.lived.said if isinstance(word, ResponseIntercepted)
+        ]
 
 
 class Over(Exception):

@@ -44,7 +44,7 @@ async def test_failpoint_acts_once_at_its_hit() -> None:
 
 
 async def test_hold_blocks_earlier_hits_until_it_acts() -> None:
-    happened = await _hits(Arm("pay.before", "pause", nth=3, hold=True), 4)
+    happened = await _hits(Arm("pay.before", "pause", nth=3, block_earlier_hits=True), 4)
     assert happened[:2] == ["step 0", "SIGSTOP"]  # notifies the runner first, which a stopped process could not
     assert sorted(happened[2:]) == ["passed 0", "passed 1", "passed 2", "passed 3"]
 
@@ -52,7 +52,16 @@ async def test_hold_blocks_earlier_hits_until_it_acts() -> None:
 async def test_field_filter_acts_on_matching_values_up_to_the_hit_count() -> None:
     happened: list[str] = []
     points = Failpoints(happened.append, lambda step, value: happened.append(f"{step} {value}"))
-    points.arm(Arm("pay.in_flight", "delay", step=3, ms=1.0, field="payment", hits_left={"p-1": 1, "p-2": 2}))
+    points.arm(
+        Arm(
+            "pay.in_flight",
+            "delay",
+            fault_index=3,
+            delay_ms=1.0,
+            match_field="payment",
+            hits_left_by_value={"p-1": 1, "p-2": 2},
+        )
+    )
     for payment in ("p-1", "p-1", "p-2", "p-3", "p-2", "p-2"):
         await points.hit("pay.in_flight", {"payment": payment})
     await points.hit("pay.in_flight", {"order": "p-1"})
@@ -60,7 +69,7 @@ async def test_field_filter_acts_on_matching_values_up_to_the_hit_count() -> Non
 
 
 async def test_hold_count_blocks_only_the_last_hits() -> None:
-    happened = await _hits(Arm("pay.before", "pause", nth=4, hold=2), 5)
+    happened = await _hits(Arm("pay.before", "pause", nth=4, block_earlier_hits=2), 5)
     assert happened[:3] == ["passed 0", "step 0", "SIGSTOP"]  # the first was not held, the next two were
     assert sorted(happened[3:]) == ["passed 1", "passed 2", "passed 3", "passed 4"]
 
@@ -68,7 +77,7 @@ async def test_hold_count_blocks_only_the_last_hits() -> None:
 async def test_a_delay_holds_one_task_and_lets_the_others_run() -> None:
     happened: list[str] = []
     points = Failpoints(happened.append, lambda _, value: happened.append(f"delayed {value}"))
-    points.arm(Arm("pay.in_flight", "delay", ms=1.0, field="payment", hits_left={"p-1": 1}))
+    points.arm(Arm("pay.in_flight", "delay", delay_ms=1.0, match_field="payment", hits_left_by_value={"p-1": 1}))
 
     async def passes(payment: str) -> None:
         await points.hit("pay.in_flight", {"payment": payment})

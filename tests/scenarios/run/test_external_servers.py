@@ -34,7 +34,7 @@ def card_with(fault: Fault) -> IncidentSpec:
     "fault",
     [
         Fault(do="kill", target="kv.leader", at_ms=1),
-        Fault(do="pause", target="kv2", at_ms=1, ms=1),
+        Fault(do="pause", target="kv2", at_ms=1, duration_ms=1),
         Fault(do="cut", target="kv1 w1 | kv2 kv3", at_ms=1),
         Fault(do="slow", target="kv.leader > kv.followers", at_ms=1, delay_ms=1),
     ],

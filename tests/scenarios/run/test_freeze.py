@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.verdict.verdicts import verify
 from scenarios.watch.client import RunSession
-from scenarios.watch.messages import AS_PLANNED, FREEZE, GO, NO_FAULT, RESUME
+from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME, START_WORKLOAD
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -58,7 +58,7 @@ async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRu
             async for batch in session.updates():
                 run = apply_updates(run, batch)
                 if run.phase == "waiting" and not begun:
-                    begun = bool(session.submit(GO))
+                    begun = bool(session.submit(START_WORKLOAD))
                 elif run.faults and not stood_ns:
                     session.submit(FREEZE)
                     stood_ns = 1

@@ -14,7 +14,7 @@ from cluster.backends.group import KINDS, Group, load_backend_kind
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
 from scenarios.records import RunParams
-from scenarios.run.backend_overrides import check_packages, check_urls
+from scenarios.run.backend_overrides import check_packages, parse_backend_overrides
 from scenarios.run.servers import PeerLinkInjector, Servers, prepare_servers
 from scenarios.spec.backends import Backend
 from scenarios.spec.link_rules import LinkRule
@@ -85,19 +85,19 @@ def test_backend_unused_by_the_settings_has_no_servers(tmp_path: Path) -> None:
 )
 def test_invalid_backend_url_is_rejected(urls: dict[str, tuple[str, ...]], said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        check_urls(BACKENDS, urls, "slug")
+        parse_backend_overrides(BACKENDS, urls, "slug")
     assert str(caught.value) == said
 
 
 def test_backend_urls_are_normalized() -> None:
     given = {"kv": (" etcd://u:p@A:1,b ",), "locks": ("redis://a", "redis://b,c"), "redis": (" Redis-Server",)}
-    checked = check_urls(BACKENDS, given, "slug")
+    checked = parse_backend_overrides(BACKENDS, given, "slug")
     assert checked == {
         "kv": ("etcd://u:p@a:1", "etcd://u:p@b:2379"),
         "locks": ("redis://a:6379", "redis://b:6379", "redis://c:6379"),
         "redis": ("redis-server",),
     }
-    assert check_urls(BACKENDS, checked, "slug") == checked
+    assert parse_backend_overrides(BACKENDS, checked, "slug") == checked
 
 
 @pytest.mark.parametrize("kind", sorted(KINDS))
@@ -134,7 +134,7 @@ class Peers(Group):
         self.applied: list[tuple[LinkFault, ...]] = []
         self.refuses = refuses
 
-    async def apply(self, links: tuple[LinkFault, ...]) -> None:
+    async def apply_link_faults(self, links: tuple[LinkFault, ...]) -> None:
         self.applied.append(links)
         if self.refuses:
             raise EnvironmentFailed("kv1 did not put it in force")

@@ -73,6 +73,6 @@ def test_answers_have_a_stable_shuffled_order() -> None:
     card = parse_spec(TEXT, "incident.toml")
     assert card.demo is not None
     guesses = build_questions(card).outcomes
-    assert [answer.text for answer in guesses if answer.right] == [card.demo.right]
-    turned = replace(card, demo=replace(card.demo, wrong=card.demo.wrong[::-1]))
+    assert [answer.text for answer in guesses if answer.right] == [card.demo.correct_answer]
+    turned = replace(card, demo=replace(card.demo, wrong_answers=card.demo.wrong_answers[::-1]))
     assert build_questions(turned).outcomes == guesses

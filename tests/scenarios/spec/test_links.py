@@ -6,7 +6,7 @@ import pytest
 
 from cluster.faults.plan import LinkFault
 from scenarios.spec.link_rules import ActiveNetworkFault, LinkRule, ResponseFault, rules_by_link
-from scenarios.spec.link_targets import DirectedLink, LinkTarget, crossing_pairs, parse_link_target, parse_one_way_link
+from scenarios.spec.link_targets import DirectedLink, LinkTarget, parse_link_target, parse_one_way_link, selected_links
 from scenarios.spec.links import LinkSpec, plan_peer_proxies, plan_proxies
 
 GROUPS = {"kv": ("kv1", "kv2", "kv3"), "redis": ("redis",)}
@@ -43,7 +43,7 @@ def test_arrow_selects_one_direction_of_a_link(target: str, way: DirectedLink | 
 def across(target: str) -> set[DirectedLink]:
     sides = parse_link_target(target)
     assert sides is not None
-    return set(crossing_pairs(sides, lambda word: ROLES.get(word, (word,))))
+    return set(selected_links(sides, lambda word: ROLES.get(word, (word,))))
 
 
 def test_partition_is_bidirectional_and_an_arrow_is_one_way() -> None:
@@ -65,7 +65,7 @@ def test_rules_compose_in_any_order() -> None:
     slow = [standing(1, "slow", delay_ms=80, jitter_ms=20), standing(2, "slow", delay_ms=5)]
     steps = [standing(0, "cut"), *slow, standing(3, "loss", percent=20)]
     rules = rules_by_link(steps, {})
-    fault = rules[AB].fault
+    fault = rules[AB].impairment
     assert (fault.cut, fault.delay_us, fault.jitter_us, round(fault.loss, 6)) == (True, 85_000, 20_000, 0.2)
     assert rules_by_link(reversed(steps), {}) == rules
     assert rules_by_link([], {}) == {}
@@ -77,7 +77,7 @@ def test_response_faults_accumulate_and_resets_persist() -> None:
         ActiveNetworkFault(i, "drop_response", frozenset({AB}), response_fault=answers)
         for i, answers in enumerate((eaten, held))
     ]
-    assert rules_by_link(steps, {AB: 2})[AB] == LinkRule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
+    assert rules_by_link(steps, {AB: 2})[AB] == LinkRule(LinkFault("a", "b", fault_id=2), (eaten, held), resets=2)
     assert rules_by_link([standing(0, "reset")], {AB: 1})[AB].rejects_connections
     assert not rules_by_link([], {AB: 1})[AB].rejects_connections
 

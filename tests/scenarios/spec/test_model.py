@@ -16,7 +16,7 @@ from scenarios.spec.parser import parse_spec
 from scenarios.spec.parts import duration_ms
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
 from scenarios.spec.settings import resolve_settings, spec_for_settings, with_live_setting, without_faults
-from scenarios.verdict.matrix import name_of_run, plan_runs
+from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
 TEXT = FILE.read_text(encoding="utf-8")
@@ -211,7 +211,10 @@ def test_invalid_combination_is_rejected_with_a_reason() -> None:
 
 
 def test_setting_that_is_invalid_alone_has_a_reason() -> None:
-    found = {name_of_run(settings): why for settings, why in plan_runs(load_incident("lock-leak-crash").spec).items()}
+    found = {
+        name_of_run(settings): why
+        for settings, why in skip_reason_by_run(load_incident("lock-leak-crash").spec).items()
+    }
     assert [setting for setting, why in found.items() if why] == ["crash=midway"]
     assert any(
         found["crash=midway"].endswith(conflict.reason) for conflict in load_incident("lock-leak-crash").spec.conflicts
@@ -275,7 +278,7 @@ def test_arguments_and_pauses_follow_settings_and_scale() -> None:
     assert given["poll_ms"] == 200.0
     assert given["orders"] == [{"id": "order-1"}]
     assert given["watchdog"] == "off"
-    assert duration_ms(card.faults[0].ms, toggles, scale=2.0) == 2_500.0
+    assert duration_ms(card.faults[0].duration_ms, toggles, scale=2.0) == 2_500.0
 
 
 def test_baseline_has_no_faults_and_uses_baseline_arguments() -> None:

@@ -11,7 +11,7 @@ from cluster.core.errors import UsageError
 from scenarios.catalog import load_specs
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
-from scenarios.spec.sources import evaluate_test, field, parse_source
+from scenarios.spec.sources import evaluate_test, parse_source, record_field
 from scenarios.spec.view import Column
 from scenarios.spec.view_matching import meets_conditions, parse_show
 
@@ -97,7 +97,7 @@ def test_invalid_stage_and_place_errors_name_the_key(old: str, new: str, said: s
 
 
 def test_every_implemented_incident_has_a_view() -> None:
-    assert [card.slug for card in load_specs() if not card.view.column and not card.view.counter] == []
+    assert [card.slug for card in load_specs() if not card.view.columns and not card.view.counters] == []
 
 
 @pytest.mark.parametrize(
@@ -121,16 +121,16 @@ def test_numbers_are_compared_as_numbers(test: str, value: object, expected: boo
 
 def test_field_is_found_in_the_record_or_its_payload() -> None:
     history = {"type": "ok", "f": "charge", "value": {"order": "o-1", "cents": 7}}
-    assert field(history, "order") == "o-1"
-    assert field(history, "f") == "charge"
-    assert field({"type": "ok", "value": {"key": "k", "value": "v"}}, "value") == "v"
-    assert field({"type": "ok", "value": "v"}, "value") == "v"
-    assert field(history, "nothing") is None
-    assert meets_conditions(Column(title="t", of="history:ok", where={"f": "charge", "cents": "7"}), history)
-    assert not meets_conditions(Column(title="t", of="history:ok", where={"f": "refund"}), history)
+    assert record_field(history, "order") == "o-1"
+    assert record_field(history, "f") == "charge"
+    assert record_field({"type": "ok", "value": {"key": "k", "value": "v"}}, "value") == "v"
+    assert record_field({"type": "ok", "value": "v"}, "value") == "v"
+    assert record_field(history, "nothing") is None
+    assert meets_conditions(Column(title="t", source="history:ok", where={"f": "charge", "cents": "7"}), history)
+    assert not meets_conditions(Column(title="t", source="history:ok", where={"f": "refund"}), history)
     visit = {"type": "ok", "f": "buy", "time": 17, "value": {"time": "first"}}
-    assert meets_conditions(Column(title="t", of="history:ok", where={"f": "buy", "time": "first"}), visit)
-    assert not meets_conditions(Column(title="t", of="history:ok", where={"f": "buy", "time": "again"}), visit)
+    assert meets_conditions(Column(title="t", source="history:ok", where={"f": "buy", "time": "first"}), visit)
+    assert not meets_conditions(Column(title="t", source="history:ok", where={"f": "buy", "time": "again"}), visit)
 
 
 def test_source_matches_only_its_files() -> None:
@@ -138,7 +138,8 @@ def test_source_matches_only_its_files() -> None:
     assert not parse_source("ledger/payd:charged").matches_file("ledger/mail.jsonl")
     assert parse_source("trace:lock.acquired").matches_file("trace/w2.jsonl")
     assert [
-        parse_show(Column(title="", of="", show=show)) for show in ("count", "sum cents", "repeats job batch", "caller")
+        parse_show(Column(title="", source="", show=show))
+        for show in ("count", "sum cents", "repeats job batch", "caller")
     ] == [
         ("count", ""),
         ("sum", "cents"),
@@ -154,7 +155,7 @@ BOUNDS = {"reported user count (actual 60000)", "failed probes"}
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
 def test_total_with_an_expected_value_shows_it(card: IncidentSpec) -> None:
     """A first-time reader of "refunds 43 → 40" cannot know that 40 are expected."""
-    totals = {counter.title: counter.bad.split() for counter in card.view.counter if counter.title not in BOUNDS}
+    totals = {counter.title: counter.bad.split() for counter in card.view.counters if counter.title not in BOUNDS}
     due = {
         title: bad[1]
         for title, bad in totals.items()

@@ -119,7 +119,7 @@ def test_abandoned_payment_has_an_unknown_outcome(
     history += [{"index": 5, "time": 9, "type": "info", "value": {"error": "no answer"}}] * timeouts
     outcome = run_oracle(tmp_path, ledger, history, faults, variant="canonical")
     assert (outcome.verdict, outcome.violations.by_rule) == (verdict, by_rule)
-    assert outcome.conditions()["every payment got a response or ran out of retries"] is (timeouts == 4)
+    assert outcome.labelled_coverage()["every payment got a response or ran out of retries"] is (timeouts == 4)
 
 
 @pytest.mark.parametrize(

@@ -122,7 +122,7 @@ def test_a_changed_ledger_is_a_changed_verdict(
 def test_unapplied_event_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
     outcome = judged(outbox_run(tmp_path / "late", DEDUPLICATED[:-1], toggles={"consumer_dedup": "on"}, done=False))
     assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
-    assert outcome.conditions()["the relay and the consumer finished processing"] is False
+    assert outcome.labelled_coverage()["the relay and the consumer finished processing"] is False
     assert judged(outbox_run(tmp_path / "twice", TWICE[:-1], done=False)).violations.by_rule == {"counted_twice": 6}
 
 

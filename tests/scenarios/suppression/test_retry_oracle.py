@@ -119,7 +119,7 @@ def _timeouts(count: int) -> Lines:
 def test_payment_still_being_retried_is_inconclusive(tmp_path: Path, timeouts: int) -> None:
     ledger, history = build_records(fixed=True)
     outcome = run_oracle(tmp_path / "fixed", ledger, _unanswered(history) + _timeouts(timeouts), variant="canonical")
-    assert (outcome.verdict, outcome.violations.count, outcome.conditions()[UNFINISHED]) == ("VACUOUS", 0, False)
+    assert (outcome.verdict, outcome.violations.count, outcome.labelled_coverage()[UNFINISHED]) == ("VACUOUS", 0, False)
     ledger, history = build_records(fixed=False)
     outcome = run_oracle(tmp_path / "broken", ledger, _unanswered(history) + _timeouts(timeouts), retries="3")
     # Ending early does not excuse a violation.
@@ -132,7 +132,7 @@ def test_payment_still_being_retried_is_inconclusive(tmp_path: Path, timeouts: i
 def test_abandoned_payment_has_an_unknown_outcome(tmp_path: Path) -> None:
     ledger, history = build_records(fixed=True)
     outcome = run_oracle(tmp_path, ledger, _unanswered(history) + _timeouts(4), variant="canonical")
-    assert (outcome.verdict, outcome.violations.by_rule, outcome.conditions()[UNFINISHED]) == (
+    assert (outcome.verdict, outcome.violations.by_rule, outcome.labelled_coverage()[UNFINISHED]) == (
         "FAIL",
         {"outcome_unknown": 1},
         True,

@@ -89,7 +89,7 @@ def test_refund_still_being_retried_is_inconclusive(tmp_path: Path, refunded: bo
     ledger, history, deaths = build_records(fixed=True)
     outcome = run_oracle(tmp_path, ledger if refunded else ledger[1:], _unanswered(history), deaths, "canonical")
     assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
-    assert outcome.conditions()["every refund got a response or was abandoned"] is False
+    assert outcome.labelled_coverage()["every refund got a response or was abandoned"] is False
 
 
 def test_lost_response_without_a_retry_is_an_unknown_outcome(tmp_path: Path) -> None:

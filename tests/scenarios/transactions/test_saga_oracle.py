@@ -169,7 +169,7 @@ def test_booking_not_yet_handled_by_the_hotel_is_inconclusive(tmp_path: Path) ->
             saga_run(tmp_path / name, [*(line for line in COMPENSATED if line[2] != WITHOUT_ROOM[1]), *unhandled])
         )
         assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
-        assert outcome.conditions()["the hotel responded to every booking"] is False
+        assert outcome.labelled_coverage()["the hotel responded to every booking"] is False
 
 
 def test_room_or_seat_is_exclusive_until_cancelled(tmp_path: Path) -> None:

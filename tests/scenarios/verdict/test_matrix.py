@@ -9,10 +9,17 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.records.outcome import Outcome, Violations
+from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
-from scenarios.verdict.matrix import Row, build_row, build_table, format_matrix, name_of_run, plan_runs
+from scenarios.verdict.matrix import (
+    RunResult,
+    build_run_result,
+    build_table,
+    format_matrix,
+    name_of_run,
+    skip_reason_by_run,
+)
 
 TEXT = (Path(scenarios.__file__).parent / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")
 
@@ -23,7 +30,9 @@ def with_matrix(rows: str, columns: str, more: str = "") -> IncidentSpec:
     )
 
 
-def row(changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | None = None, **metrics: int) -> Row:
+def row(
+    changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | None = None, **metrics: int
+) -> RunResult:
     outcome = Outcome(
         slug="s",
         variant="broken",
@@ -35,14 +44,15 @@ def row(changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | 
         metrics=metrics,
         duration_s=1.0,
         run_dir="",
-        violations=Violations(count, {"stale": count} if count else {}, ()),
+        violations=ViolationSummary(count, {"stale": count} if count else {}, ()),
     )
-    return build_row(changed, outcome)
+    return build_run_result(changed, outcome)
 
 
-def all_runs(card: IncidentSpec, verdict: str, count: int, **metrics: int) -> list[Row]:
+def all_runs(card: IncidentSpec, verdict: str, count: int, **metrics: int) -> list[RunResult]:
     return [
-        row(name, verdict, count, **metrics) for name in ("broken", *map(name_of_run, plan_runs(card)), "canonical")
+        row(name, verdict, count, **metrics)
+        for name in ("broken", *map(name_of_run, skip_reason_by_run(card)), "canonical")
     ]
 
 
@@ -50,9 +60,9 @@ def test_every_combination_is_run_once() -> None:
     card = load_incident("one-quorum-stale").spec
     table = build_table(card, [])
     assert table is not None
-    cells = {(cell.row, cell.column): cell.changed for cell in table.cells}
+    cells = {(cell.row_value, cell.column_value): cell.run_name for cell in table.cells}
     assert len(set(cells.values())) == len(cells) == 9
-    assert set(cells.values()) <= {"broken", *map(name_of_run, plan_runs(card))}
+    assert set(cells.values()) <= {"broken", *map(name_of_run, skip_reason_by_run(card))}
     assert (cells["ONE", "ONE"], cells["ONE", "QUORUM"]) == ("read_level=ONE", "broken")
     assert cells["ALL", "ONE"] == "write_level=ALL read_level=ONE"
 
@@ -61,18 +71,18 @@ def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
     table = build_table(load_incident("one-quorum-stale").spec, [])
     assert table is not None
     replicas = {"ONE": 1, "QUORUM": 2, "ALL": 3}
-    assert all(cell.starred == (replicas[cell.row] + replicas[cell.column] > 3) for cell in table.cells)
+    assert all(cell.starred == (replicas[cell.row_value] + replicas[cell.column_value] > 3) for cell in table.cells)
 
 
 def test_invalid_combination_is_skipped_with_a_reason() -> None:
-    skipped = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
+    skipped = {settings: why for settings, why in skip_reason_by_run(with_matrix("lock", "fencing")).items() if why}
     assert list(skipped) == [("lock=redlock5", "fencing=on")]
     assert load_incident("stale-lock-holder").spec.conflicts[0].reason in skipped["lock=redlock5", "fencing=on"]
 
 
 def test_spec_without_a_matrix_has_no_combinations() -> None:
     card = load_incident("stale-lock-holder").spec
-    assert {len(settings) for settings in plan_runs(card)} == {1}
+    assert {len(settings) for settings in skip_reason_by_run(card)} == {1}
     assert build_table(card, []) is None
 
 
@@ -146,5 +156,5 @@ def test_combination_without_a_verdict_shows_the_reason() -> None:
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_widest_table_fits_80_columns(card: IncidentSpec) -> None:
     rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.metrics if card.matrix is not None else (), 9_999))
-    skipped = {name_of_run(settings): why for settings, why in plan_runs(card).items() if why}
+    skipped = {name_of_run(settings): why for settings, why in skip_reason_by_run(card).items() if why}
     assert max(map(len, format_matrix(rows, skipped, build_table(card, rows)).splitlines())) <= 80

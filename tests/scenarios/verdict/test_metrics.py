@@ -80,18 +80,18 @@ def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord
     watch = AlertEvaluator(alert(measure), 0)
     for record in records:
         watch.add(record)
-    assert watch.value(10 * NS_PER_S) == value
+    assert watch.tested_value(10 * NS_PER_S) == value
 
 
 def test_metric_can_be_relative_to_the_baseline() -> None:
-    watch = AlertEvaluator(alert("count ledger:charged", "< -5", against="quiet"), 0, baseline=4)
+    watch = AlertEvaluator(alert("count ledger:charged", "< -5", compare_to="quiet"), 0, baseline=4)
     for record in CHARGED:
         watch.add(record)
-    assert watch.value(10 * NS_PER_S) == -25
+    assert watch.tested_value(10 * NS_PER_S) == -25
 
 
 def test_durations_are_independent_of_the_time_scale() -> None:
-    assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS_PER_S) == 2
+    assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).tested_value(8 * NS_PER_S) == 2
 
 
 @pytest.mark.parametrize(("scale", "count"), [(1.5, 1), (2.0, 0)])
@@ -99,7 +99,7 @@ def test_waiting_time_of_lacking_is_scaled(scale: float, count: int) -> None:
     watch = AlertEvaluator(alert("lacking ledger:prepared by txn in ledger:committed after 5s"), 0, scale)
     for record in HELD:  # one transaction has been outstanding for 8 s
         watch.add(record)
-    assert watch.value(10 * NS_PER_S) == count
+    assert watch.tested_value(10 * NS_PER_S) == count
 
 
 def test_alert_fires_after_its_condition_has_lasted() -> None:

@@ -71,7 +71,7 @@ def test_timed_out_run_does_not_pass_and_keeps_its_violations(tmp_path: Path) ->
         stale_lock_run(tmp_path / "twice", TWICE, done=False),
     )
     assert (judged(late).verdict, judged(twice).verdict) == ("VACUOUS", "FAIL")
-    assert judged(late).conditions()["both workers finished all orders"] is False
+    assert judged(late).labelled_coverage()["both workers finished all orders"] is False
 
 
 def test_charge_without_an_order_is_a_violation(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_run_that_missed_the_fault_window_is_vacuous(
 def test_ineffective_fix_fails(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, TWICE, "on"))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"duplicate_charge": 2})
-    assert outcome.conditions()["payd received and rejected every late charge"] is False
+    assert outcome.labelled_coverage()["payd received and rejected every late charge"] is False
 
 
 def test_malformed_records_give_an_error_with_the_reason(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from scenarios.records import Records
 from scenarios.verdict.verdicts import last_runs, verify
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.description import load_updates
-from scenarios.watch.messages import GO, Clock
+from scenarios.watch.messages import START_WORKLOAD, Clock
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -86,7 +86,7 @@ async def test_waiting_run_starts_on_go(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits_for_go=True), str(tmp_path)))
     run = await watch(session, lambda run: run.phase == "waiting" and processes_are_up(run))
     assert not run.workload_start_ns
-    session.submit(GO)
+    session.submit(START_WORKLOAD)
     run = await watch(session, run=run)
     await session.close()
     assert run.workload_start_ns

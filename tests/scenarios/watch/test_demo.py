@@ -39,11 +39,11 @@ def test_no_caption_before_the_run_starts() -> None:
 @pytest.mark.parametrize(
     ("number", "broken", "canonical"),
     [
-        (HeadlineNumber(title="", column="charges"), 2, 0),
-        (HeadlineNumber(title="", column="charges", show="sum"), 5, 3),
-        (HeadlineNumber(title="", column="charges", show="distinct"), 2, 1),
-        (HeadlineNumber(title="", counter="charged"), 5, 2),
-        (HeadlineNumber(title="", counter="gone since"), None, None),
+        (HeadlineNumber(title="", dashboard_column="charges"), 2, 0),
+        (HeadlineNumber(title="", dashboard_column="charges", aggregate="sum"), 5, 3),
+        (HeadlineNumber(title="", dashboard_column="charges", aggregate="distinct"), 2, 1),
+        (HeadlineNumber(title="", dashboard_counter="charged"), 5, 2),
+        (HeadlineNumber(title="", dashboard_counter="gone since"), None, None),
     ],
 )
 def test_large_number_matches_the_view(number: HeadlineNumber, broken: int | None, canonical: int | None) -> None:
@@ -54,16 +54,16 @@ def test_duration_is_shown_unscaled() -> None:
     assert BROKEN.description is not None
     since = replace(BROKEN.counters[1], value="80.2 s")
     counted = replace(BROKEN, description=replace(BROKEN.description, scale=4.0), counters=(BROKEN.counters[0], since))
-    assert headline_number(counted, HeadlineNumber(title="", counter="charged", seconds=True)) == 20
+    assert headline_number(counted, HeadlineNumber(title="", dashboard_counter="charged", is_seconds=True)) == 20
 
 
 def test_caption_numbers_have_thousands_separators() -> None:
     demo = DemoSpec(
-        headline="",
+        summary="",
         question="",
-        right="",
-        wrong=(),
-        counter=HeadlineNumber(title="", counter="charged"),
+        correct_answer="",
+        wrong_answers=(),
+        headline_number=HeadlineNumber(title="", dashboard_counter="charged"),
         captions=(Caption(trigger="counter > 4", text="{number} and {bad}"),),
     )
     many = replace(BROKEN, workload_start_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
@@ -80,11 +80,11 @@ def test_each_caption_stays_long_enough_to_read() -> None:
         "trace:removing": "it is removed",
     }
     demo = DemoSpec(
-        headline="",
+        summary="",
         question="",
-        right="",
-        wrong=(),
-        counter=HeadlineNumber(title="", counter=""),
+        correct_answer="",
+        wrong_answers=(),
+        headline_number=HeadlineNumber(title="", dashboard_counter=""),
         captions=(
             *(Caption(trigger=on, text=says) for on, says in moments.items()),
             Caption(trigger="verdict:FAIL", text="gone"),

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.records.outcome import Outcome, Violations
+from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.spec.view import Column, ColumnStage, View
 from scenarios.watch.cells import format_cell
 from scenarios.watch.differences import FinalTexts, compare_runs
@@ -19,11 +19,11 @@ from tests.tui.golden.recorded_runs import incidents_at
 
 VIEW = View(
     title="orders",
-    column=(
-        Column(title="charges", of="ledger:charged", bad="> 1"),
-        Column(title="refused", of="ledger:refused", good="> 0"),
+    columns=(
+        Column(title="charges", source="ledger:charged", bad="> 1"),
+        Column(title="refused", source="ledger:refused", good="> 0"),
     ),
-    counter=(Column(title="sent", of="ledger:sent"), Column(title="charged", of="ledger:charged", bad="> 2")),
+    counters=(Column(title="sent", source="ledger:sent"), Column(title="charged", source="ledger:charged", bad="> 2")),
 )
 
 
@@ -41,12 +41,12 @@ def _scene(
         processes=(),
         planned_faults=(),
         live_settings={},
-        view=VIEW,
+        view_spec=VIEW,
         window=None,
         initial_row_ids=(),
         failpoints=(),
     )
-    outcome = Outcome("x", "", toggles, 1, 1.0, verdict, Violations(violations, {}, ()), {}, {}, 1.0, "")
+    outcome = Outcome("x", "", toggles, 1, 1.0, verdict, ViolationSummary(violations, {}, ()), {}, {}, 1.0, "")
     cells = {
         name: {i: Cell(value, 0) for i, value in enumerate(values) if value is not None}
         for name, values in rows.items()
@@ -96,13 +96,13 @@ def test_unaffected_rows_are_omitted_when_others_are_affected() -> None:
 
 def test_column_is_shown_with_the_column_it_must_equal() -> None:
     reads = (
-        Column(title="Europe reads", of="ledger:eu"),
-        Column(title="America reads", of="ledger:us", same_as="Europe reads"),
+        Column(title="Europe reads", source="ledger:eu"),
+        Column(title="America reads", source="ledger:us", same_as="Europe reads"),
     )
     sides = (
         replace(
             run,
-            description=replace(run.description, view=replace(VIEW, column=reads, counter=())),
+            description=replace(run.description, view_spec=replace(VIEW, columns=reads, counters=())),
             rows={"k": {0: Cell(europe, 0), 1: Cell("u", 0)}},
         )
         for run, europe in ((BROKEN, "e"), (CANONICAL, "u"))
@@ -120,7 +120,7 @@ def test_key_collision_shows_confirmed_and_charged_payments() -> None:
     sides = (
         replace(
             run,
-            description=replace(run.description, view=view),
+            description=replace(run.description, view_spec=view),
             counters=(),
             rows={"u-01": {i: Cell(value, 0) for i, value in enumerate(values)}},
         )
@@ -159,7 +159,7 @@ def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
 
 
 def test_passing_run_has_no_values_marked_bad() -> None:
-    few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=Violations(3, {}, ())))
+    few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=ViolationSummary(3, {}, ())))
     assert compare_runs(BROKEN, few).counters["violations"].fixed == RatedValue("3")
 
 
@@ -180,10 +180,10 @@ def test_recorded_pair_is_summarized_in_one_row() -> None:
 
 def test_diverged_texts_are_shown_with_the_typed_input() -> None:
     columns = (
-        Column(title="text", of="trace:shown", show="text"),
-        Column(title="typed", of="history:invoke", show="words word"),
+        Column(title="text", source="trace:shown", show="text"),
+        Column(title="typed", source="history:invoke", show="words word"),
     )
-    view = View(title="text of", rows="process", texts="text", column=columns)
+    view = View(title="text of", row_field="process", diff_column="text", columns=columns)
     torn, whole = (
         {"alice": "GO the OD night ", "bob": "GOOD the night "},
         dict.fromkeys(("alice", "bob"), "GOOD the night "),
@@ -193,7 +193,7 @@ def test_diverged_texts_are_shown_with_the_typed_input() -> None:
         rows = {
             name: {0: Cell(text, 0), 1: Cell(alice if name == "alice" else "night", 0)} for name, text in texts.items()
         }
-        return replace(run, description=replace(run.description, view=view), rows=rows, counters=())
+        return replace(run, description=replace(run.description, view_spec=view), rows=rows, counters=())
 
     assert compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == FinalTexts(
         {"alice": "GOOD", "bob": "night"}, torn, whole
@@ -207,14 +207,16 @@ def test_diverged_texts_are_shown_with_the_typed_input() -> None:
 
 def test_violated_rules_have_descriptions() -> None:
     broken = replace(
-        BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ()))
+        BROKEN, outcome=replace(BROKEN.outcome, violations=ViolationSummary(5, {"lost_write": 2, "paid_twice": 3}, ()))
     )
     rules = compare_runs(broken, CANONICAL).violations_by_rule
     assert list(rules) == ["paid twice", "lost write"]
     assert rules["paid twice"] == Change(RatedValue("3", Rating.BAD), RatedValue("0"))
     named = replace(
         broken,
-        description=replace(broken.description, view=replace(VIEW, rules={"lost_write": "writes that are gone"})),
+        description=replace(
+            broken.description, view_spec=replace(VIEW, rule_labels={"lost_write": "writes that are gone"})
+        ),
     )
     assert compare_runs(named, CANONICAL).rule_names == {"lost write": "writes that are gone"}
 
@@ -232,11 +234,11 @@ def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
 def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
     before: str, after: str, told: list[str]
 ) -> None:
-    sent_on = Column(title="sent on", bad="!= 0 %", stage=(ColumnStage(of="trace:redirects", text="{percent} %"),))
+    sent_on = Column(title="sent on", bad="!= 0 %", stages=(ColumnStage(source="trace:redirects", text="{percent} %"),))
     broken, canonical = (
         replace(
             run,
-            description=replace(run.description, view=replace(VIEW, counter=(sent_on,))),
+            description=replace(run.description, view_spec=replace(VIEW, counters=(sent_on,))),
             counters=(Cell(value, 0),),
         )
         for run, value in ((BROKEN, before), (CANONICAL, after))

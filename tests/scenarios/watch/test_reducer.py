@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from scenarios.catalog import load_incident
 from scenarios.records import RunParams
-from scenarios.spec.view import Column, Window
+from scenarios.spec.view import Column, VulnerableWindow
 from scenarios.watch.cells import JOINED_WORDS_CHARS_MAX
 from scenarios.watch.description import describe_run, load_updates
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
@@ -42,7 +42,7 @@ def run_of(*news: RunUpdate) -> RunView:
 def test_finished_run_is_loaded_from_its_files(tmp_path: Path) -> None:
     run = apply_updates(RunView(), load_updates(CARD, stale_lock_run(tmp_path, TWICE)))
     assert {
-        row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
+        row: {CARD.view.columns[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
     } == {order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS}
     assert [cell.value for cell in run.counters] == [4, 0]
     assert run.record_counts["ledger/payd.jsonl:charged"] == 4
@@ -153,15 +153,15 @@ def test_hits_of_an_armed_fault_are_counted_on_that_fault() -> None:
 
 
 def test_outcome_without_a_row_uses_the_row_of_its_request() -> None:
-    silence = Column(title="silence", of="history:info")
-    view = msgspec.structs.replace(OPENED.view, column=(silence,))
+    silence = Column(title="silence", source="history:info")
+    view = msgspec.structs.replace(OPENED.view_spec, columns=(silence,))
     lines = (
         {"index": 1, "time": 1, "type": "invoke", "value": {"order": "order-2"}},
         {"index": 1, "time": 2, "type": "info", "value": {"error": "no answer"}},
         {"index": 9, "time": 3, "type": "info", "value": {"error": "of nobody"}},
     )
     run = apply_updates(
-        RunView(), (msgspec.structs.replace(OPENED, view=view), RecordLines("history/w1.jsonl", 1, lines))
+        RunView(), (msgspec.structs.replace(OPENED, view_spec=view), RecordLines("history/w1.jsonl", 1, lines))
     )
     assert {row: {i: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()} == {
         "order-1": {},
@@ -208,7 +208,7 @@ def test_window_can_open_repeatedly(openings_first: bool) -> None:
 
 
 def test_another_process_can_open_and_close_a_window() -> None:
-    window = Window("coord", "ledger/hotel:refused", "ledger/payd:refunded", "")
+    window = VulnerableWindow("coord", "ledger/hotel:refused", "ledger/payd:refunded", "")
     refused, refunded = ({"mono_ns": at, "kind": kind} for at, kind in ((40, "refused"), (90, "refunded")))
     run = apply_updates(
         RunView(),
@@ -233,7 +233,7 @@ def test_cell_is_cleared_only_by_its_matching_record() -> None:
     first = describe_run(
         card, RunParams(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
     )
-    place = [column.title for column in card.view.column].index("locked by")
+    place = [column.title for column in card.view.columns].index("locked by")
     lines = [
         {"kind": "prepared", "account": "A1", "txn": "t1"},
         {"kind": "prepared", "account": "A2", "txn": "t2"},
@@ -298,8 +298,10 @@ def test_malformed_record_does_not_prevent_loading(tmp_path: Path, file: str, li
 
 
 def test_words_column_appends_and_keeps_the_first_words() -> None:
-    typed = Column(title="typed", of="history:invoke", show="words word")
-    first = msgspec.structs.replace(OPENED, view=msgspec.structs.replace(OPENED.view, rows="process", column=(typed,)))
+    typed = Column(title="typed", source="history:invoke", show="words word")
+    first = msgspec.structs.replace(
+        OPENED, view_spec=msgspec.structs.replace(OPENED.view_spec, row_field="process", columns=(typed,))
+    )
     lines = [{"time": i, "type": "invoke", "process": "w1", "value": {"word": f"word{i}"}} for i in range(100)]
     shown = (
         apply_updates(RunView(), (first, *(RecordLines("history/w1.jsonl", 1, (line,)) for line in lines)))
@@ -311,13 +313,13 @@ def test_words_column_appends_and_keeps_the_first_words() -> None:
 
 
 def test_repeats_column_counts_only_values_seen_before() -> None:
-    column = Column(title="again", of="ledger/payd:charged", show="repeats order caller")
-    view = msgspec.structs.replace(OPENED.view, column=(column,), counter=())
+    column = Column(title="again", source="ledger/payd:charged", show="repeats order caller")
+    view = msgspec.structs.replace(OPENED.view_spec, columns=(column,), counters=())
     callers = ("w1", "w2", "w1", "w1")
     lines = tuple(
         {"mono_ns": n, "kind": "charged", "order": ORDERS[0], "caller": caller} for n, caller in enumerate(callers)
     )
     run = apply_updates(
-        RunView(), [msgspec.structs.replace(OPENED, view=view), RecordLines("ledger/payd.jsonl", 1, lines)]
+        RunView(), [msgspec.structs.replace(OPENED, view_spec=view), RecordLines("ledger/payd.jsonl", 1, lines)]
     )
     assert run.rows[ORDERS[0]][0].value == 2

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from msgspec.structs import replace
 
-from cluster.session.recording_format import MAGIC
+from cluster.session.recording_format import CURRENT_HEADER
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load_incident
 from scenarios.drill.log import Remark
@@ -57,7 +57,7 @@ def private_home(tmp_path, monkeypatch):
 @pytest.fixture(scope="module")
 def bad_files(tmp_path_factory):
     folder = tmp_path_factory.mktemp("bad")
-    for name, start in (("huge", b""), ("huge-recording", MAGIC)):
+    for name, start in (("huge", b""), ("huge-recording", CURRENT_HEADER)):
         with (folder / name).open("wb") as file:
             file.write(start)
             file.truncate(3_000 * MIB)

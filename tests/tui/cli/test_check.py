@@ -10,8 +10,8 @@ import pytest
 
 from cluster.check.reporting import registers
 from cluster.session.journal import HistoryFile, Journal
-from cluster.telemetry.events import Heartbeat
-from cluster.telemetry.history_line import RESET, HistoryLine
+from cluster.telemetry.events import SupervisorTick
+from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
 from tests.marks import exhaustive_except
@@ -374,7 +374,7 @@ LINES = [
     HistoryLine(1, "invoke", "write", "x", ("b",), 30, "n1"),
     HistoryLine(1, "ok", "write", "x", ("b",), 40, "n1"),
     HistoryLine(2, "ok", "read", "x", ("b",), 60, "n2"),
-    HistoryLine(-1, "info", RESET, "", (), 70, ""),
+    HistoryLine(-1, "info", RESET_OPERATION, "", (), 70, ""),
     HistoryLine(3, "invoke", "read", "x", (), 80, "n3"),
     HistoryLine(3, "ok", "read", "x", (None,), 90, "n3"),
 ]
@@ -390,7 +390,7 @@ def test_a_recording_and_its_exported_history_have_one_verdict(
     journal, file = Journal(str(recording), complaints.append), HistoryFile(str(history), complaints.append)
     journal.write(opened())
     for number, line in enumerate(lines):
-        journal.write(Heartbeat(number, 0))
+        journal.write(SupervisorTick(number, 0))
         journal.write_history(line)
         file.write(line)
         if number % 4 == 0:
@@ -429,7 +429,7 @@ def test_recording_starts_empty_and_after_each_reset(tmp_path: Path) -> None:
     recording, history = tmp_path / "drill.flt", tmp_path / "history.jsonl"
     journal, file = Journal(str(recording), [].append), HistoryFile(str(history), [].append)
     journal.write(opened())
-    for line in (HistoryLine(-1, "info", RESET, "", (), 5, ""), *from_nowhere):
+    for line in (HistoryLine(-1, "info", RESET_OPERATION, "", (), 5, ""), *from_nowhere):
         file.write(line)
     for line in from_nowhere:
         journal.write_history(line)

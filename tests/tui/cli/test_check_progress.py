@@ -23,7 +23,7 @@ def told(file: io.StringIO, seconds: float) -> str:
     progress = ProgressPrinter("drill", file, lambda: next(clock))
     entries: Iterator[HistoryEntry] = iter([HistoryEntry(line=1, kind="ok", process="1", f="read")] * 100_000)
     assert sum(1 for _ in progress.track_reading(entries)) == 100_000
-    judging = progress.checker_callback(100_000)
+    judging = progress.start_register_check(100_000)
     for heard in range(10_000, 110_000, 10_000):
         judging(heard, 0)
     progress.end()
@@ -51,5 +51,5 @@ def test_redirected_progress_is_infrequent() -> None:
 
 def test_search_reports_its_steps() -> None:
     file, clock = io.StringIO(), count(0, 11)
-    ProgressPrinter("drill", file, lambda: next(clock)).checker_callback(10)(0, 5_000)
+    ProgressPrinter("drill", file, lambda: next(clock)).start_register_check(10)(0, 5_000)
     assert "5,000 steps" in file.getvalue()

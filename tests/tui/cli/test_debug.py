@@ -29,7 +29,7 @@ from tui.cli import run
 from tui.modes.debugger.panes.diagram import HEADING_INTERVAL_ROWS
 
 CALM = ["debug", "4", "--calm", "--steps", "1500"]
-FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
+FAILING = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
 
 
 @pytest.fixture
@@ -254,7 +254,7 @@ def test_svg_export_has_one_group_per_row(tmp_path: Path) -> None:
         "a browser shrinks what has no size of its own"
     )
     lines = root.findall("{http://www.w3.org/2000/svg}g")
-    trace = traced_run(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
+    trace = traced_run(Setup(seed=4, uniform_environment=True, fault_kinds=(), steps=1_500))[0]
     rows = build_rows(trace)
     assert len(lines) == len(rows) + -(-len(rows) // HEADING_INTERVAL_ROWS), (
         "the names of the nodes stand above, and again now and then"

@@ -11,9 +11,9 @@ import pytest
 
 from scenarios.catalog import load_incident
 from scenarios.records import RunParams
-from scenarios.records.outcome import Outcome, Violations
+from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.watch.description import describe_run
-from scenarios.watch.messages import GO, RecordLines, RunFinished, RunUpdate
+from scenarios.watch.messages import START_WORKLOAD, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from tui.cli import run
 from tui.cli.demo import PLAYLIST, build_playlist
@@ -29,7 +29,7 @@ def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixtur
     assert all(line.endswith("not run yet") for line in lines[::2])
     demo = load_incident("stale-lock-holder").spec.demo
     assert demo is not None
-    assert lines[1].strip() == demo.headline
+    assert lines[1].strip() == demo.summary
 
 
 @pytest.mark.parametrize("minutes", [1, 4, 20, 23, 24, 39, 40, 500])
@@ -71,7 +71,7 @@ class Acted:
         return cls(request)
 
     def submit(self, text: str) -> int:
-        assert text == GO
+        assert text == START_WORKLOAD
         self._told_to_go.set()
         return 1
 
@@ -84,7 +84,7 @@ class Acted:
         )
         await self._told_to_go.wait()
         verdict = self.ends.get(slug, "PASS" if variant == "canonical" else "FAIL")
-        violations = Violations(card.verdict.min_violations if verdict == "FAIL" else 0, {}, ())
+        violations = ViolationSummary(card.verdict.min_violations if verdict == "FAIL" else 0, {}, ())
         yield (
             _phase("running"),
             RunFinished(

@@ -9,14 +9,14 @@ import pytest
 
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.session.journal import Journal
-from cluster.telemetry.events import Event, PlanChanged
+from cluster.telemetry.events import Event, FaultPlanChanged
 from tests.cluster.telemetry.sample_events import opened, state
 from tui.cli import run
 from tui.cli.exits import USAGE
 
 EVENTS: list[Event] = [
     opened(),
-    PlanChanged(5, FaultPlan(1, (LinkFault("n1", "n2", loss=0.2, lease=3),)), (("n1", "n2", "n3"),)),
+    FaultPlanChanged(5, FaultPlan(1, (LinkFault("n1", "n2", loss=0.2, fault_id=3),)), (("n1", "n2", "n3"),)),
     state("n1", 9, commit=7),
 ]
 

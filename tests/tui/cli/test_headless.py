@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.commands.script import parse_script_lines
-from cluster.telemetry.events import AckedCounted, CommandDone, LabClosed
+from cluster.telemetry.events import AckedWritesVerified, CommandDone, LabClosed
 from cluster.telemetry.specs import LabSpec
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession
@@ -26,7 +26,7 @@ class Forgetful(FakeSession):
         if not text.startswith("add"):
             self.emit(CommandDone(1, self.name, request, text, True, "done"))
         if text == "heal":
-            self.emit(AckedCounted(1, 10, 0, ()))
+            self.emit(AckedWritesVerified(1, 10, 0, ()))
         return request
 
     async def close(self) -> None:

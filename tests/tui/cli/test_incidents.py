@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load_incident
-from scenarios.original_reports import load_report_rows
+from scenarios.original_reports import load_incident_summaries
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
@@ -73,7 +73,7 @@ def test_list_includes_every_reported_incident(tmp_path: Path, capsys: pytest.Ca
     found = json.loads(capsys.readouterr().out)
     assert [entry["n"] for entry in found] == list(range(1, 25))
     assert {entry["slug"]: entry["last"] for entry in found} == {
-        row.slug: {"broken": None, "canonical": None} for row in load_report_rows()
+        row.slug: {"broken": None, "canonical": None} for row in load_incident_summaries()
     }
 
 
@@ -81,11 +81,11 @@ def test_unimplemented_incident_can_be_shown_but_not_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("scenarios.catalog.files._SCENARIOS_DIR", tmp_path)  # nothing is built
-    row = load_report_rows()[-1]
+    row = load_incident_summaries()[-1]
     assert run(["show", row.slug]) == GOOD
     out = " ".join(capsys.readouterr().out.split())  # wrapped to the terminal width
     assert "not implemented" in out
-    for text in (row.report.issue, row.report.action, *row.report.patterns, *row.report.fixes):
+    for text in (row.report.title, row.report.failure, *row.report.patterns, *row.report.fixes):
         assert text in out
     assert run(["show", row.slug, "--json"]) == GOOD
     assert json.loads(capsys.readouterr().out)["built"] is False
@@ -98,11 +98,11 @@ def test_show_has_the_report_word_for_word(capsys: pytest.CaptureFixture[str]) -
     out = " ".join(capsys.readouterr().out.split())
     card = load_incident("stale-lock-holder").spec
     for text in (
-        card.report.situation,
-        card.report.action,
+        card.report.system,
+        card.report.failure,
         *card.report.patterns,
         *card.report.fixes,
-        *card.report.real_world,
+        *card.report.references,
     ):
         assert text in out
     assert "(live: " in out

@@ -10,8 +10,8 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.catalog import Incident
-from scenarios.drill.effects import read
-from scenarios.records.outcome import Outcome, Violations
+from scenarios.drill.effects import read_local
+from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.run.runner import RunOptions
 from scenarios.spec.settings import resolve_settings
 from scenarios.verdict.verdicts import compute_verdict
@@ -78,7 +78,7 @@ def test_json_report_has_the_displayed_table(
             scale=1.0,
             settings=toggles,
             verdict="FAIL" if stale else "PASS",
-            violations=Violations(stale, {}, ()),
+            violations=ViolationSummary(stale, {}, ()),
             coverage={},
             metrics={"saved": 90, "opened": 80},
             duration_s=1.0,
@@ -154,7 +154,7 @@ def test_save_stores_the_effects_for_debriefs(
     said = capsys.readouterr().out
     assert "Minimal fix: none found. Saved to " in said
     assert Path(said.rpartition("Saved to ")[2].strip().removesuffix(".")).is_file()
-    found = read(effects_home(), "stale-lock-holder")
+    found = read_local(effects_home(), "stale-lock-holder")
     assert found is not None
     assert (found.unmitigated.violations, found.minimal_fix) == (2, ())
-    assert {one.settings for one in found.single_settings} >= {("fencing=on",), ("ttl_ms=2000",)}
+    assert {one.changes for one in found.single_change_runs} >= {("fencing=on",), ("ttl_ms=2000",)}

@@ -8,7 +8,7 @@ from typing import cast
 import pytest
 from msgspec.structs import replace
 
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.script import parse_script_lines
 from cluster.core.types import SECOND
 from cluster.session.live import LiveSession
@@ -28,9 +28,9 @@ from tui.state import UiState
 
 @pytest.fixture
 def view():
-    opened = replace(sample_views.healthy().lab, nodes=("n0", "n1"), kind=traffic.OWN, workload="echo")
+    opened = replace(sample_views.healthy().lab, nodes=("n0", "n1"), kind=traffic.KIND_USER_NODES, workload="echo")
     started = [e.ProcessChanged(opened.at_us, node, "up", 100, 1, "started") for node in opened.nodes]
-    return fold_all(EMPTY, [opened, *started, traffic.PhaseChanged(opened.at_us, traffic.RUNNING, "")])
+    return fold_all(EMPTY, [opened, *started, traffic.PhaseChanged(opened.at_us, traffic.PHASE_RUNNING, "")])
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_state_is_announced_once_without_expecting_a_leader(view):
 async def test_script_times_count_from_the_start_of_the_workload(view, monkeypatch):
     monkeypatch.setattr(script_player, "now_us", lambda: view.traffic.started_us + 3_600 * SECOND)
     session = FakeSession()
-    script = ScriptTracker(parse_script_lines("at 3000 heal", "script", ("n0", "n1"), OWN_LAB), session.name)
+    script = ScriptTracker(parse_script_lines("at 3000 heal", "script", ("n0", "n1"), USER_NODE_LAB), session.name)
     store = Store(view, UiState(), client_name=session.name)
     await asyncio.wait_for(script_player.run_script_when_ready(store, session, script), 30)
     assert session.submitted == ["heal"]

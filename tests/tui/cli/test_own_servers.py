@@ -109,7 +109,7 @@ def test_report_counts_elections_and_attributes_lost_writes():
 @pytest.mark.parametrize(("is_usage_error", "code"), [(True, 2), (False, 4)])
 def test_exit_code_of_a_failed_start_depends_on_its_cause(is_usage_error, code):
     lab = sample_servers()
-    lab.add(traffic.PhaseChanged(lab.tick(), traffic.FAILED, "etcd1 failed", is_usage_error))
+    lab.add(traffic.PhaseChanged(lab.tick(), traffic.PHASE_FAILED, "etcd1 failed", is_usage_error))
     report = build_report(lab)
     assert (report["exit_code"], report["verdict"]) == (code, "error")
 

@@ -16,7 +16,7 @@ from tui.cli import run as run_command
 from tui.cli.replay import open_playback
 
 DRILL = str(Path(__file__).parents[1] / "golden" / "drill.flt")
-FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
+FAILING = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
 
 
 async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Path) -> None:
@@ -24,9 +24,9 @@ async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Pat
     file = tmp_path / "repro.json"
     file.write_bytes(encode_repro(build_repro(outcome)))
     playback = open_playback(str(file))
-    assert playback.note == ""
+    assert playback.damage_warning == ""
     assert playback.initial.lab is not None
-    assert playback.initial.lab.injected_bugs == FAILING.mistakes
+    assert playback.initial.lab.injected_bugs == FAILING.injected_bugs
     view = playback.seek(playback.length_us)
     await playback.close()
     assert outcome.violation is not None
@@ -40,7 +40,7 @@ async def test_diverged_repro_opens_with_a_warning(tmp_path: Path) -> None:
     file.write_bytes(encode_repro(repro))
     playback = open_playback(str(file))
     await playback.close()
-    assert "showing the stored recording" in playback.note
+    assert "showing the stored recording" in playback.damage_warning
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ def test_long_sweep_suggests_compiling(
     monkeypatch.setattr(native, "STATE", state)
     progress = sim._Progress(seeds)
     totals = SweepTotals()
-    totals.seeds, totals.wall_s = 100, 10.0
+    totals.seed_count, totals.wall_s = 100, 10.0
     for _ in range(3):
         progress._shown_s = float("-inf")
         progress.show(totals)

@@ -14,7 +14,7 @@ from tui.cli.summary import format_exit_summary, format_lab_status, format_repor
 def _words(*events: e.Event) -> list[str]:
     reporter = Reporter()
     reporter.feed([opened(), *events])
-    return format_report(reporter.document()).splitlines()
+    return format_report(reporter.build_report()).splitlines()
 
 
 def test_unmeasured_values_are_labeled() -> None:
@@ -31,7 +31,7 @@ def test_kept_lab_is_not_an_unclean_exit() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
     assert (
-        format_report({**reporter.document(), "kept": "1"}).splitlines()[-1]
+        format_report({**reporter.build_report(), "kept": "1"}).splitlines()[-1]
         == "exit       none: the lab is still running"
     )
 
@@ -46,7 +46,7 @@ def test_report_of_a_passing_run() -> None:
         ops(4_000_000, ok=7, invoked=9, unavailable_us=320_000, longest_gap_us=120_000),
         light("linearizable", "ok", 5_000_000),
         light("vote once", "ok", 5_000_000, checked=12),
-        e.AckedCounted(5_000_000, 4, 0, ()),
+        e.AckedWritesVerified(5_000_000, 4, 0, ()),
         e.LabClosed(6_000_000, True, "the operator ended the lab"),
     )
     assert words[1:] == [
@@ -71,7 +71,7 @@ def test_report_of_a_failing_run() -> None:
         light("linearizable", "violated", 5, "k1 went back"),
         light("vote once", "violated", 6, "n1 voted twice in term 3"),
         light("log order", "unknown", 7),
-        e.AckedCounted(8, 40, 2, ("slot 3",)),
+        e.AckedWritesVerified(8, 40, 2, ("slot 3",)),
         e.CommandDone(9_000_000, "ada", 2, "expect leader within 2s", False, "no leader", CommandOutcome.MISSED),
         e.CommandDone(9_100_000, "ada", 3, "expect n3 up within 1s", True, "n3 is up", CommandOutcome.MET),
     )
@@ -103,7 +103,11 @@ def test_lab_status_shows_size_age_leader_and_faults() -> None:
     began = fold_all(EMPTY, [opened(), *up()])
     assert format_lab_status(EMPTY) == "starting"
     assert format_lab_status(began) == "3 nodes, 0:00, no leader, no faults"
-    more = [state("n2", 252_000_000, role="leader"), fault(1, "pause n1", 252_000_000), e.LabKept(252_000_000)]
+    more = [
+        state("n2", 252_000_000, role="leader"),
+        fault(1, "pause n1", 252_000_000),
+        e.KeepRunningEnabled(252_000_000),
+    ]
     assert format_lab_status(fold_all(began, more)) == "3 nodes, 4:12, leader n2, 1 fault, kept"
 
 
@@ -136,7 +140,7 @@ def test_exit_summary_counts_faults_and_terms_dropped_from_the_view() -> None:
 def test_time_origins_are_explained_only_for_a_script() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
-    report = reporter.document()
+    report = reporter.build_report()
     line = {"line": 1, "text": "crash leader", "outcome": "done", "counts": {"done": 1}, "detail": "crashed n1"}
     assert "script times" not in format_report(report)
     assert format_report({**report, "script": [line, line]}).count("script times") == 1

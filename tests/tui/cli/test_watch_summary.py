@@ -16,7 +16,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import STOPPED_EARLY_REASON
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs
@@ -36,12 +36,12 @@ def left(**runs: RunView) -> tuple[list[str], int]:
 
 def in_files(root: Path, *, other_faults: bool = False) -> dict[str, RunView]:
     """Return the saved pair, with run directories whose fault logs can be compared."""
-    for side in SIDES:
+    for side in VARIANTS:
         stale_lock_run(root / side, [])
     if other_faults:
         landed = {"mono_ns": 1, "step": 0, "phase": "landed", "do": "kill", "target": "w2"}
         write_lines(root / "canonical" / "faults.jsonl", [landed])
-    return {side: changed(side, run_dir=str(root / side)) for side in SIDES}
+    return {side: changed(side, run_dir=str(root / side)) for side in VARIANTS}
 
 
 def test_no_runs_give_no_summary() -> None:
@@ -112,10 +112,11 @@ def test_verdicts_from_earlier_sessions_are_ignored(
     """The user quits during a run, while an older run of the other variant is on disk."""
 
     async def quit_early(app: FaultlineApp, session: object) -> list[object]:
-        app.context.controller(IncidentsMode).runs.view = replace(
-            app.context.controller(IncidentsMode).runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]}
+        app.context.controller_for_class(IncidentsMode).runs.view = replace(
+            app.context.controller_for_class(IncidentsMode).runs.view,
+            runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]},
         )
-        app.context.controller(IncidentsMode).runs.latest_runs[SLUG, "broken"] = CUT_SHORT
+        app.context.controller_for_class(IncidentsMode).runs.latest_runs[SLUG, "broken"] = CUT_SHORT
         return []
 
     monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)

@@ -21,7 +21,7 @@ from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.loading import build_catalog_entry, build_incident_details
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 
 FILE = Path(__file__).with_name("pair.runs")
@@ -55,13 +55,13 @@ def initial_incident_view() -> IncidentView:
 
 
 @cache
-def incidents_at(at_s: float = 0.0, sides: tuple[str, ...] = SIDES) -> IncidentView:
+def incidents_at(at_s: float = 0.0, sides: tuple[str, ...] = VARIANTS) -> IncidentView:
     """Return the view `at_s` seconds after the workload started, or after the runs finished if `at_s` is 0."""
     news = load_recorded_runs().news
     runs = {side: apply_updates(RunView(), news[side] if not at_s else _until(news[side], at_s)) for side in sides}
     ours = frozenset(run.description.run_dir for run in runs.values() if run.description is not None)
     return with_differences(
-        replace(initial_incident_view(), runs=runs, running_sides=sides if at_s else (), session_run_dirs=ours)
+        replace(initial_incident_view(), runs=runs, running_variants=sides if at_s else (), session_run_dirs=ours)
     )
 
 

@@ -16,7 +16,7 @@ from tests.tui.drill_views import MOMENTS, FakeDrill
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.own.sample_servers import split_brain
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.state import UiState
 from tui.tools.screenshots.capture import Screenshot, capture_dashboard
 from tui.tools.screenshots.conditions import view_when
@@ -49,7 +49,7 @@ class Scene(NamedTuple):
     replay: bool = False
     ascii: bool = False
     screen: str = ""
-    sides: tuple[str, ...] = SIDES
+    sides: tuple[str, ...] = VARIANTS
     step: str = "question"
     drill: str = ""
     debug: bool = False
@@ -134,7 +134,7 @@ COLOURED = (Scene("raft-cut", 4.0, ("2",)), (120, 36))
 def view_at(at_s: float, path: str = RECORDING) -> ClusterView:
     recording = Recording(path)
     opened_us = recording.began_us
-    view = view_when(recording.events(0, recording.count), lambda view: view.now_us - opened_us >= at_s * SECOND)
+    view = view_when(recording.events(0, recording.event_count), lambda view: view.now_us - opened_us >= at_s * SECOND)
     recording.close()
     assert view is not None, f"the recording ends before {at_s} s"
     return view
@@ -143,7 +143,7 @@ def view_at(at_s: float, path: str = RECORDING) -> ClusterView:
 @cache
 def _headlines() -> tuple[str, ...]:
     cards = (load_incident(slug).spec for slug in STOPS)
-    return tuple(card.demo.headline for card in cards if card.demo is not None)
+    return tuple(card.demo.summary for card in cards if card.demo is not None)
 
 
 async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:

@@ -92,7 +92,7 @@ async def test_help_and_inspector_open_scroll_and_close() -> None:
         assert "line 0 " not in text_of(app, "overlay")
         await pilot.press("right")
         await painted(pilot)
-        assert app.store.ui.of(LabState).selected_node == "n2"
+        assert app.store.ui.mode_state(LabState).selected_node == "n2"
         await pilot.press("escape", "question_mark")
         await painted(pilot)
         assert isinstance(app.screen, HelpScreen)

@@ -268,4 +268,4 @@ def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
         undo_description=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
     )
     told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]
-    assert told == ["cut n1,n2 | n3,n4,n5", ui.of(LabState).undo_description.text]
+    assert told == ["cut n1,n2 | n3,n4,n5", ui.mode_state(LabState).undo_description.text]

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.commands import BY_NAME, parse
+from cluster.commands import BY_STORED_NAME, parse
 from tests.tui.builders import MODES, SCREENS, keys_in_scope
 from tui.modes.lab.fault_menus import MENUS
 from tui.shell.action import Action
@@ -54,8 +54,8 @@ def test_k_moves_up_where_the_disk_key_is_unavailable(ui: UiState, name: str) ->
 
 
 def test_danger_comes_from_the_verb_under_any_spelling() -> None:
-    assert MODES.by_name["crash"].danger == BY_NAME["crash"].danger == "residue"
-    assert MODES.by_name["create-partition"].danger == BY_NAME["cut"].danger != "none"
+    assert MODES.by_name["crash"].danger == BY_STORED_NAME["crash"].danger == "residue"
+    assert MODES.by_name["create-partition"].danger == BY_STORED_NAME["cut"].danger != "none"
 
 
 def test_disarmed_keyboard_allows_safe_actions() -> None:

@@ -22,15 +22,15 @@ from tui.state import UiState
 @pytest.mark.parametrize("screen", exhaustive_except([*SCREENS.values(), "run"], ["live", "run"]))
 async def test_painting_changes_nothing(screen: str) -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(screen=screen))
-    app.context.controller(IncidentsMode).runs.publish(incidents_at(1.6))
-    before = (app.store.ui, app.store.view, app.store.get(IncidentView))
+    app.context.controller_for_class(IncidentsMode).runs.publish(incidents_at(1.6))
+    before = (app.store.ui, app.store.view, app.store.mode_view(IncidentView))
     async with app.run_test(size=(120, 36)) as pilot:
         for _ in range(3):  # the first frame brings the screen up, the next ones fill it
             await pilot.pause()
             app.paint()
         assert all(
             now is was
-            for now, was in zip((app.store.ui, app.store.view, app.store.get(IncidentView)), before, strict=True)
+            for now, was in zip((app.store.ui, app.store.view, app.store.mode_view(IncidentView)), before, strict=True)
         )
 
 
@@ -43,18 +43,18 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
         playback.resume()
         app.paint()
         assert playback.playing
-        assert app.context.controller(LabMode).playback is not None
-        app.context.controller(LabMode).playback.pause_at_end()
+        assert app.context.controller_for_class(LabMode).playback is not None
+        app.context.controller_for_class(LabMode).playback.pause_at_end()
         assert not playback.playing
 
 
 def test_selection_is_valid_before_the_first_frame() -> None:
     app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=2, process="n1"))
-    app.context.controller(IncidentsMode).runs.publish(incidents_at(1.6))
+    app.context.controller_for_class(IncidentsMode).runs.publish(incidents_at(1.6))
     assert (
-        app.store.ui.of(IncidentState).side,
-        app.store.ui.of(IncidentState).process,
-        app.store.ui.of(IncidentState).is_busy,
+        app.store.ui.mode_state(IncidentState).variant,
+        app.store.ui.mode_state(IncidentState).process,
+        app.store.ui.mode_state(IncidentState).is_busy,
     ) == ("canonical", "w1", True)
 
 

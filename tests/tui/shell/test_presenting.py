@@ -18,7 +18,7 @@ def shown(app: FaultlineApp) -> str:
 
 
 async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys() -> None:
-    real = {name: MODES.load_selector(name) for name in ("narrator", "nodes")}
+    real = {name: MODES.load_renderer(name) for name in ("narrator", "nodes")}
     async with dashboard(view=views.healthy(), selectors=real) as (app, session, pilot):
         at_work = shown(app)
         await pilot.press("B")

@@ -67,7 +67,7 @@ def test_escape_closes_every_prompt_without_side_effects(keys: tuple[str, ...]) 
 @pytest.mark.parametrize("menu", MENUS)
 def test_menu_ignores_unknown_keys(menu: str) -> None:
     bench = Bench()
-    bench.keyboard.do(menu)
+    bench.keyboard.run_action(menu)
     bench.press("z")
     assert bench.store.ui.prompt is not None
     assert bench.store.ui.prompt.kind == menu

@@ -51,7 +51,7 @@ async def test_k_quits_only_after_the_lab_confirms_keep() -> None:
         await pilot.press("q", "k")
         await painted(pilot)
         assert (session.submitted, app._exit) == (["keep"], False)
-        session.emit(e.LabKept(ZERO))
+        session.emit(e.KeepRunningEnabled(ZERO))
         await painted(pilot)
         assert app._exit
 
@@ -60,8 +60,8 @@ async def test_k_quits_only_after_the_lab_confirms_keep() -> None:
     ("ui", "event"),
     [
         (UiState(observer=True), None),
-        (UiState(), e.LabKept(ZERO)),
-        (UiState(), e.AttachmentChanged(ZERO, "bob", joined=True, observer=False)),
+        (UiState(), e.KeepRunningEnabled(ZERO)),
+        (UiState(), e.AttachmentChanged(ZERO, "bob", is_attached=True, observer=False)),
         (UiState(), e.LabClosed(ZERO, True, "ended")),
     ],
     ids=["an observer", "a kept lab", "another operator", "a lab that is over"],
@@ -79,7 +79,7 @@ async def test_quit_does_not_ask_if_nothing_would_stop(ui: UiState, event: e.Eve
 
 async def test_another_observer_does_not_keep_a_lab() -> None:
     async with dashboard() as (app, session, pilot):
-        session.emit(e.AttachmentChanged(ZERO, "eve", joined=True, observer=True))
+        session.emit(e.AttachmentChanged(ZERO, "eve", is_attached=True, observer=True))
         await painted(pilot)
         await pilot.press("q")
         await painted(pilot)
@@ -101,12 +101,12 @@ async def test_replay_quits_without_confirmation() -> None:
 async def test_w_waits_for_the_verdict_of_the_run() -> None:
     async with dashboard(UiState(has_lab=False), view=healthy()) as (app, _, pilot):
         going = view_of("seed-bootstrap", seedless())
-        app.context.controller(IncidentsMode).publish(going)
+        app.context.controller_for_class(IncidentsMode).publish(going)
         await pilot.press("q")
         await painted(pilot)
         assert "The broken run of seed-bootstrap will stop without a verdict." in question(app)
         await pilot.press("escape")
-        app.context.controller(IncidentsMode).publish(
+        app.context.controller_for_class(IncidentsMode).publish(
             replace(going, expected_duration_s={"broken": going.runs["broken"].workload_elapsed_s + 6})
         )
         await pilot.press("q")
@@ -117,7 +117,7 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         await painted(pilot)
         assert not app._exit
         assert "waiting for the verdict" in toasts(app)[0]
-        app.context.controller(IncidentsMode).publish(replace(going, running_sides=()))
+        app.context.controller_for_class(IncidentsMode).publish(replace(going, running_variants=()))
         assert app._exit
 
 

@@ -25,17 +25,17 @@ AMONG = ("n3", "n1", "n2")
     ids=["down", "up", "at the end", "at the top", "from nowhere"],
 )
 def test_cursor_follows_the_displayed_row_order(start: str, by: int, end: str) -> None:
-    assert r.reduce(ui_state(selected_node=start), CursorMoved(by, AMONG)).of(LabState).selected_node == end
+    assert r.reduce(ui_state(selected_node=start), CursorMoved(by, AMONG)).mode_state(LabState).selected_node == end
 
 
 def test_the_cursor_stays_where_there_are_no_rows() -> None:
-    assert r.reduce(ui_state(selected_node="n1"), CursorMoved(1, ())).of(LabState).selected_node == "n1"
+    assert r.reduce(ui_state(selected_node="n1"), CursorMoved(1, ())).mode_state(LabState).selected_node == "n1"
 
 
 def test_mark_toggles() -> None:
     ui = r.reduce(ui_state(selected_node="n2"), NodeMarkToggled())
-    assert ui.of(LabState).marked_nodes == ("n2",)
-    assert r.reduce(ui, NodeMarkToggled()).of(LabState).marked_nodes == ()
+    assert ui.mode_state(LabState).marked_nodes == ("n2",)
+    assert r.reduce(ui, NodeMarkToggled()).mode_state(LabState).marked_nodes == ()
 
 
 def test_another_screen_begins_at_its_first_pane_and_newest_line() -> None:
@@ -79,7 +79,7 @@ def test_scrolling_moves_back_and_returns_to_the_end() -> None:
 
 def test_a_chosen_line_stays_until_the_newest_is_followed_again() -> None:
     ui = r.reduce(UiState(), LogGroupSelected((5, 0)))
-    assert (ui.of(LabState).selected_group_id, ui.follow) == ((5, 0), False)
+    assert (ui.mode_state(LabState).selected_group_id, ui.follow) == ((5, 0), False)
     for back in (LogGroupSelected(None), r.Scrolled(end=True), r.EscapePressed()):
         assert r.reduce(ui, back).follow
 
@@ -106,7 +106,7 @@ def test_escape_closes_one_layer_at_a_time() -> None:
     for _ in range(5):
         bench.press("escape")
         ui = bench.store.ui
-        seen.append((ui.prompt is None, ui.zoom, ui.filter, ui.of(LabState).marked_nodes, ui.scroll))
+        seen.append((ui.prompt is None, ui.zoom, ui.filter, ui.mode_state(LabState).marked_nodes, ui.scroll))
     assert seen == [
         (True, True, "n1", ("n1",), 5),
         (True, False, "n1", ("n1",), 5),

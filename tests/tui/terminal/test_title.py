@@ -16,7 +16,7 @@ from tui.shell.controller import Context
 from tui.state import StatusText
 from tui.terminal.title import POP_TITLE, PUSH_TITLE, TerminalTitle
 
-GOING = replace(incidents_at(1.6), running_sides=("broken",))
+GOING = replace(incidents_at(1.6), running_variants=("broken",))
 ASKS = replace(GOING, runs={"broken": replace(GOING.runs["broken"], pending_faults=(PendingFault("pause", "w1"),))})
 RUN = ui_state(screen="run", slug="stale-lock-holder")
 

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.telemetry.outline import Chapter, LeaderSpan, Outline, Position, SearchMatches
+from cluster.telemetry.outline import Chapter, LeaderSpan, Outline, PlaybackProgress, SearchMatches
 from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of
@@ -23,11 +23,11 @@ LED = (LeaderSpan(0, 0), LeaderSpan(2 * SECOND, 1), LeaderSpan(20 * SECOND, 0), 
 
 def at(
     seconds: float, chapter: int = 1, *, chapters: tuple[Chapter, ...] = CHAPTERS, led: tuple[LeaderSpan, ...] = LED
-) -> Position:
-    return Position(round(seconds * SECOND), 50 * SECOND, chapter, Outline(chapters, led))
+) -> PlaybackProgress:
+    return PlaybackProgress(round(seconds * SECOND), 50 * SECOND, chapter, Outline(chapters, led))
 
 
-def line(position: Position, ui: UiState = PAUSED, cells: int = 51) -> str:
+def line(position: PlaybackProgress, ui: UiState = PAUSED, cells: int = 51) -> str:
     """Return the timeline without the speed and the times."""
     times = " 0:00.0 / 0:50.0 "
     (row,) = lines(render_timeline(position, ui, cells + len(" ‖ 1× ") + len(times)))
@@ -47,7 +47,7 @@ def test_timeline_has_an_ascii_form() -> None:
 def test_the_knob_goes_from_end_to_end() -> None:
     knobs = [line(at(seconds)).index("●") for seconds in (0, 25, 50)]
     assert knobs == [0, 25, 50]
-    empty = Position(0, 0, 1, Outline(CHAPTERS[:1]))
+    empty = PlaybackProgress(0, 0, 1, Outline(CHAPTERS[:1]))
     assert "●" in lines(render_timeline(empty, PAUSED, 60))[0], "an empty recording has a line, too"
 
 
@@ -80,7 +80,7 @@ def test_stepped_event_replaces_the_chapter() -> None:
 
 
 def test_recording_without_faults_is_labelled() -> None:
-    calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, is_uneventful=True))
+    calm = PlaybackProgress(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, is_uneventful=True))
     assert lines(render_chapter_summary(calm, PAUSED, 80)) == [
         " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
     ]
@@ -89,7 +89,7 @@ def test_recording_without_faults_is_labelled() -> None:
 def test_timeline_shows_search_matches() -> None:
     """Matches replace chapter marks and also show at leader changes. Violations stay visible."""
     hits = SearchMatches((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, is_complete=True)
-    assert line(replace(at(30), hits=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
+    assert line(replace(at(30), matches=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
 
 
 @pytest.mark.parametrize(
@@ -104,4 +104,4 @@ def test_timeline_shows_search_matches() -> None:
 )
 def test_filter_match_count_is_shown(hits: SearchMatches | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
-    assert f"filter {said}n1 is killed" in lines(render_chapter_summary(replace(at(25, 2), hits=hits), ui, 120))[0]
+    assert f"filter {said}n1 is killed" in lines(render_chapter_summary(replace(at(25, 2), matches=hits), ui, 120))[0]

@@ -51,7 +51,7 @@ def styles_of(rows: list[Row]) -> set[str]:
 def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
     """Collect the (pane, style name) pairs that a view uses, at two sizes, with and without colour."""
     for name in PANES:
-        rows_of = MODES.load_selector(name)
+        rows_of = MODES.load_renderer(name)
         for width, height in ((48, 14), (118, 40)):
             for ui in (
                 ui_state(selected_node="n3", marked_nodes=("n4",)),

@@ -33,14 +33,14 @@ class AutoScroll:
         def on_change(view: DebugView) -> None:
             state = self._selection_after(view)
             update_screen(view)
-            if state != store.ui.of(DebuggerState):
+            if state != store.ui.mode_state(DebuggerState):
                 store.dispatch(r.StateChanged(state))
 
         timeline.on_change = on_change
 
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection to use once the timeline has been redrawn as `new_view`."""
-        old = self._store.get(DebugView)
+        old = self._store.mode_view(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)
         if new_view.branch is old.branch:

@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.debugger import Answer
+from cluster.causes.debugger import CommandResult
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
@@ -25,7 +25,7 @@ BLAME_COMMAND: Final = "blame"  # the debugger command that the worker runs
 class _BlameReply(msgspec.Struct):
     """The worker's result: an answer, or an error message."""
 
-    answer: Answer | None = None
+    answer: CommandResult | None = None
     error: str = ""
 
 
@@ -36,7 +36,7 @@ class BlameWorker:
         self._process: asyncio.subprocess.Process | None = None
         self._is_searching = self._is_cancelled = False
 
-    async def run(self, setup: Setup) -> Answer | None:
+    async def run(self, setup: Setup) -> CommandResult | None:
         """Run `blame` and return its answer, or None if it was canceled.
 
         Raise `UsageError` if `blame` does not apply to the run, for example because the run has no violation.
@@ -49,7 +49,7 @@ class BlameWorker:
             self._process = None
             self._is_searching = False
 
-    async def _answer_from_process(self, setup: Setup) -> Answer | None:
+    async def _answer_from_process(self, setup: Setup) -> CommandResult | None:
         pipe = asyncio.subprocess.PIPE
         argv = (sys.executable, "-P", "-m", __name__, str(os.getpid()))
         process = self._process = await asyncio.create_subprocess_exec(
@@ -88,7 +88,7 @@ def _run_blame_process() -> None:
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)
     try:
         # The screen shows only the text. Claims are an open set of types, which the parent could not decode.
-        reply = _BlameReply(msgspec.structs.replace(debugger.answer(BLAME_COMMAND), reasons=()))
+        reply = _BlameReply(msgspec.structs.replace(debugger.execute(BLAME_COMMAND), reasons=()))
     except UsageError as error:
         reply = _BlameReply(error=str(error))
     sys.stdout.buffer.write(msgspec.json.encode(reply))

@@ -11,7 +11,7 @@ from cluster.causes import debug_commands
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.pattern_parser import pattern_names
 from cluster.causes.protocol_set import ProtocolSet
-from cluster.commands import verb_at
+from cluster.commands import find_leading_verb
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
@@ -67,7 +67,7 @@ def _complete_node_arguments(verb: str, typed: str, nodes: tuple[NodeId, ...]) -
     *words, last_word = typed.split(" ")
     following: tuple[str, ...] = ()
     if verb == "show" and len(words) < 2:
-        following = tuple(PROTOCOLS.parts) if words else (*nodes, "leader", "followers", "all")
+        following = tuple(PROTOCOLS.explainer_by_listing) if words else (*nodes, "leader", "followers", "all")
     elif verb in ("to", "find", "why"):
         following = _pattern_continuations(words, last_word, nodes)
     elif verb == "break" and words:
@@ -111,7 +111,7 @@ def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
         return hints(f"{', '.join(_supported_commands(is_live))}, or a fault such as 'crash n3 for 1s'")
     if verb not in USAGES:
         matching_verbs = [word for word in _supported_commands(is_live) if word.startswith(verb)]
-        fault = verb_at(text)
+        fault = find_leading_verb(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
         return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_describe_syntax_error(text))
     return (*hints(USAGES[verb]), *(_describe_syntax_error(text) if " " in text.strip() else ()))

@@ -110,7 +110,7 @@ class DebuggerController(Controller):
         """Show `target`. The timeline tab calls this when it is first opened."""
         self._attached = target
         target.on_change = self._on_view_changed
-        self._store.publish(target.view)
+        self._store.set_mode_view(target.view)
 
     @property
     def is_attached(self) -> bool:
@@ -123,9 +123,9 @@ class DebuggerController(Controller):
 
     @property
     def _lab_controller(self) -> LabController:
-        return self._context.controller(LabMode)
+        return self._context.controller_for_class(LabMode)
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Run the handler of a key binding from `keys.ACTIONS`."""
         self._handlers[action.name]()
 
@@ -172,7 +172,7 @@ class DebuggerController(Controller):
     def click(self, click: Click) -> None:
         """Select the clicked row of the diagram. A double click also acts like the enter key."""
         if click.pane == "diagram":
-            for pane in self._dashboard.row_panes("diagram"):
+            for pane in self._dashboard.visible_panes("diagram"):
                 self._navigator.select_row_at_line(click.line - 1, pane.content_height)
             if click.click_count == 2:
                 self._open_selection()
@@ -189,14 +189,14 @@ class DebuggerController(Controller):
         self._navigator.show_notice("")
 
     def _on_view_changed(self, view: DebugView) -> None:
-        self._store.publish(view)
+        self._store.set_mode_view(view)
         self._search.run_queued_jumps()
 
     # ---- panes --------------------------------------------------------------------------------------------------
 
     @property
     def _view(self) -> DebugView:
-        return self._store.get(DebugView)
+        return self._store.mode_view(DebugView)
 
     @property
     def _state(self) -> DebuggerState:
@@ -206,7 +206,7 @@ class DebuggerController(Controller):
     def _is_why_focused(self) -> bool:
         return self._dashboard.focused_pane() == "debugger_why"
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the selection in the WHY pane if that is focused and not empty, else in the diagram."""
         view = self._view
         ui = self._store.ui
@@ -222,7 +222,7 @@ class DebuggerController(Controller):
     def _focus_pane(self, pane: int) -> None:
         self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=pane))
 
-    def back(self) -> bool:
+    def handle_escape(self) -> bool:
         """Handle escape, and return whether the key was used.
 
         Each press does one thing, such as canceling the running command, leaving zoom or clearing the command output.
@@ -244,7 +244,7 @@ class DebuggerController(Controller):
         elif self._store.ui.filter:
             self._store.dispatch(r.FilterChanged(""))
         else:
-            return self._state.is_timeline_tab and self._lab_controller.back()
+            return self._state.is_timeline_tab and self._lab_controller.handle_escape()
         return True
 
     def _open_selection(self) -> None:
@@ -256,7 +256,7 @@ class DebuggerController(Controller):
             if reasons := causality.why_entries(view, ui):
                 reason = reasons[min(self._state.why_index, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM_PANE)
-                self._navigator.go_to(reason.step, reason.message)
+                self._navigator.go_to(reason.step, reason.message_id)
         elif row is not None and row.kind == FOLD:
             self._navigator.expand_fold(row)
         elif not ui.zoom:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -25,7 +25,7 @@ _FOOTER_GROUPS = (
         "debug-command": 3,
     },
     {"undo": 5, "heal-all": 4, "freeze": 0},
-    GENERAL_KEYS,
+    FOOTER_TAIL_PRIORITIES,
 )
 _UNAVAILABLE_ACTIONS = {
     RunSource.SIMULATION: ("freeze-or-resume",),
@@ -244,14 +244,14 @@ def scopes(ui: UiState) -> frozenset[str]:
     The timeline tab has the lab's fault keys. `faultline debug` instead has the keys that change the debugged run,
     such as the one that drops a message.
     """
-    if ui.of(DebuggerState).is_timeline_tab:
+    if ui.mode_state(DebuggerState).is_timeline_tab:
         return SHELL_SCOPES | {"debugger", "lab-and-timeline"}
     return (SHELL_SCOPES - {"tabs"}) | {"debugger", "edit-run"}
 
 
 def unavailable_actions(ui: UiState) -> tuple[str, ...]:
     """Return the actions that the footer and the help omit for this kind of run."""
-    return _UNAVAILABLE_ACTIONS[ui.of(DebuggerState).source]
+    return _UNAVAILABLE_ACTIONS[ui.mode_state(DebuggerState).source]
 
 
 def footer(ui: UiState) -> Footer:

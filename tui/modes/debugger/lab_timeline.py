@@ -26,7 +26,7 @@ from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
-from cluster.telemetry.input_kinds import RECORD, START
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
@@ -116,7 +116,7 @@ class BuiltinLabTimeline(PollingTimeline):
         """Queue a batch of one node's reports for merging. The first batch starts the trace."""
         if not isinstance(reports, TraceBatch):  # the tab ignores breakpoints
             return
-        missed = reports.missed
+        missed = reports.dropped_count
         if not self.has_started:
             first = next(iter(decode_turn_reports(reports.body)), None)
             if first is None:
@@ -125,7 +125,7 @@ class BuiltinLabTimeline(PollingTimeline):
             self._debugger.step = 0
             self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
-            missed += not (isinstance(first, TurnReport) and first.input in (START, RECORD))
+            missed += not (isinstance(first, TurnReport) and first.input in (START, TRACE_STARTED))
         self._debugger.run.add_reports(reports.node, reports.body, missed)
         self._last_report_us = self._get_cluster_view().latest_event_us
 

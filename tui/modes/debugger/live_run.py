@@ -49,7 +49,7 @@ class LiveDebugRun:
 
     async def advance(self) -> None:
         """Keep the diagram and the status up to date until canceled or until the cluster stops."""
-        while not self._debugger.lost:
+        while not self._debugger.disconnect_reason:
             wait_s = _REDRAW_INTERVAL_S
             if self._debugger.run.steps_available != self.view.branch.step_count:
                 began_s = time.monotonic()
@@ -61,7 +61,10 @@ class LiveDebugRun:
                 self._update_view(description=source)
             await asyncio.sleep(wait_s)
         self._update_view(
-            description=STATUS_STOPPED, command="the cluster stopped", output_lines=(self._debugger.lost,), reasons=()
+            description=STATUS_STOPPED,
+            command="the cluster stopped",
+            output_lines=(self._debugger.disconnect_reason,),
+            reasons=(),
         )
 
     def _build_branch(self) -> Branch:
@@ -84,7 +87,7 @@ class LiveDebugRun:
 
     def cancel_command(self) -> bool:
         """Freeze the cluster, and return whether it was running. This ends any command that waits for an event."""
-        return self._debugger.halt()
+        return self._debugger.interrupt()
 
     async def run_command(self, line: str, step: int) -> Destination | None:
         """Run the command `line` and return the position to select, if any.
@@ -109,7 +112,7 @@ class LiveDebugRun:
                     command, (*_RESUMING_COMMANDS, debug_commands.LabCommand, debug_commands.Undo, debug_commands.Drop)
                 ):
                     debugger.step = min(step, debugger.run.steps_available)
-                answer = await debugger.execute(line)
+                answer = await debugger.execute_live(line)
                 self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
@@ -119,7 +122,7 @@ class LiveDebugRun:
         if isinstance(command, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
             self._update_view(**CLEARED_OUTPUT_FIELDS)
         else:
-            hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
+            hits = tuple([Reason(hit.step, hit.text, hit.message_id) for hit in answer.matches])
             self._update_view(
                 command=line,
                 output_lines=answer.text,

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram_rows import FAULT, FOLD, DiagramRow
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, DiagramRow
 from tui.modes.debugger.panes import causality, selection
 from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.search import SearchController
@@ -77,13 +77,13 @@ class DiagramNavigator:
             if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
             else:
-                self.go_to(cause.step, cause.message)
+                self.go_to(cause.step, cause.message_id)
             return
         older = causality.find_direct_cause(self._view, self._store.ui)
         if older is None:
             self.show_notice("no earlier cause: this event came from a timer, client, fault or startup")
         else:
-            self.go_to(older.step, older.message)
+            self.go_to(older.step, older.message_id)
 
     def go_to_effect(self) -> None:
         """Select the first direct effect of the selected row, or show a notice if there is none."""
@@ -95,7 +95,7 @@ class DiagramNavigator:
             self._select(row=min(effect_rows), message_id=0)
         elif row is not None and row.kind == FOLD:
             self.show_notice("this row is collapsed: press enter to expand it, select a message, then press e")
-        elif row is not None and row.kind == FAULT:
+        elif row is not None and row.kind == EXTERNAL_EVENT:
             self.show_notice("no effect found: this fault caused no election or leader step-down")
         else:
             self.show_notice("no effect found: this event caused no further messages")
@@ -124,7 +124,7 @@ class DiagramNavigator:
 
     @property
     def _view(self) -> DebugView:
-        return self._store.get(DebugView)
+        return self._store.mode_view(DebugView)
 
     @property
     def _state(self) -> DebuggerState:

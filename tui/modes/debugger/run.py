@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from cluster.causes import debug_commands
 from cluster.causes.debuggable_run import DebuggableRun
-from cluster.causes.debugger import Answer, ReadOnlyDebugger
+from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.reasons import Reason
@@ -124,7 +124,7 @@ class DebugRun:
         return self._blame.cancel()
 
     def _execute(
-        self, line: str, command: debug_commands.DebuggerCommand, step: int, blame_answer: Answer | None
+        self, line: str, command: debug_commands.DebuggerCommand, step: int, blame_answer: CommandResult | None
     ) -> tuple[Destination | None, dict[str, object]]:
         """Execute a command. Return the position to select and the `DebugView` fields to update.
 
@@ -133,13 +133,15 @@ class DebugRun:
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
         if isinstance(command, debug_commands.GoTo) and command.position.pattern is not None:
-            hit = next((hit for hit in debugger.run.hits(command.position.pattern, step) if hit.step > step), None)
+            hit = next(
+                (hit for hit in debugger.run.find_matches(command.position.pattern, step) if hit.step > step), None
+            )
             if hit is not None:
-                return Destination(hit.step, hit.message), {}
-        if isinstance(command, debug_commands.Drop | debug_commands.DelayMessage) and command.message:
-            debugger.answer(f"to m{command.message}")  # just before its delivery
+                return Destination(hit.step, hit.message_id), {}
+        if isinstance(command, debug_commands.Drop | debug_commands.DelayMessage) and command.message_id:
+            debugger.execute(f"to m{command.message_id}")  # just before its delivery
         branch_name = debugger.run.name
-        answer = debugger.answer(line) if blame_answer is None else replace(blame_answer, branch=branch_name)
+        answer = debugger.execute(line) if blame_answer is None else replace(blame_answer, branch=branch_name)
         if isinstance(command, debug_commands.GoTo | debug_commands.MoveBySteps | debug_commands.Continue):
             number = (
                 command.position.number
@@ -149,9 +151,9 @@ class DebugRun:
             return Destination(answer.step + bool(number), number), {}
         if answer.branch != branch_name:
             next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
-            return Destination(next_step, getattr(command, "message", 0)), CLEARED_OUTPUT_FIELDS
-        text = answer.text[answer.summary_line :]
-        hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
+            return Destination(next_step, getattr(command, "message_id", 0)), CLEARED_OUTPUT_FIELDS
+        text = answer.text[answer.first_ui_line :]
+        hits = tuple([Reason(hit.step, hit.text, hit.message_id) for hit in answer.matches])
         output: dict[str, object] = {
             "command": line,
             "output_lines": text,

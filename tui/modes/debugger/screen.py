@@ -9,7 +9,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
@@ -36,9 +36,9 @@ class DebuggerScreen(ModeScreen):
     OTHER_BRANCH_PANE = Pane("other_branch", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
     # The IDs, in `DebuggerMode.panes`, of the bars above and below the panes.
-    TITLE = "debugger_title"
-    SUMMARY = "debugger_summary"
-    NARRATOR = "debugger_narrator"
+    TITLE_BAR_ID = "debugger_title"
+    SUMMARY_BAR_ID = "debugger_summary"
+    NARRATION_BAR_ID = "debugger_narrator"
     _compared_branches: tuple[Branch, Branch] | None = None
     _shows_output = _why_focused = _why_has_entries = False
 
@@ -54,7 +54,7 @@ class DebuggerScreen(ModeScreen):
         panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.WHY_PANE_WITH_OUTPUT)
         return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Adapt the layout to a comparison or to command output, and repaint. Return the number of changed lines."""
         assert isinstance(view, DebugView)
         branches = compared_branches(view, ui)
@@ -102,7 +102,7 @@ class DebuggerScreen(ModeScreen):
         closes: Row = (("   esc ", "key"), ("close", "dim")) if self.has_class("-answers") else ()
         return ((("   ↑↓", "key"),) if self._shows_output else (("   ↑↓ enter ", "key"), ("jump", "dim"))) + closes
 
-    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
+    def _paint_bars(self, view: View, ui: UiState, position: PlaybackProgress | None) -> int:
         """Paint the common bars and the time bar. Return the number of changed lines."""
         line = self._find_widget("timeline")
         return super()._paint_bars(view, ui, position) + line.show(

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.causes.diagram_rows import FAULT, is_first_start
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, is_first_start
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.errors import UsageError
 from tui.modes.debugger import commands
@@ -44,11 +44,11 @@ class SearchController:
 
     @property
     def _protocols(self) -> ProtocolSet:
-        return self._store.get(DebugView).branch.trace.protocols
+        return self._store.mode_view(DebugView).branch.trace.protocols
 
     def open(self) -> None:
         last = self._store.ui.filter
-        hint = BODY_SEARCH_HINT if self._protocols.is_observed else SEARCH_HINT
+        hint = BODY_SEARCH_HINT if self._protocols.has_user_nodes else SEARCH_HINT
         preview = hints(hint, *((f"Press enter to search for '{last}' again.",) if last else ()))
         self._store.dispatch(r.PromptOpened(Prompt("find:", "/", "", preview)))
 
@@ -87,19 +87,19 @@ class SearchController:
         self._queued = ()
         for index, inclusive in enumerate(queued):
             if not self._try_jump(1, inclusive=inclusive):
-                view = self._store.get(DebugView)
+                view = self._store.mode_view(DebugView)
                 self._queued = queued[index:] if not view.branch.is_finished and not view.is_live else ()
                 return
 
     def _try_jump(self, direction: int, *, inclusive: bool = False) -> bool:
         """Jump to the next or previous match, and return whether there was one. If not, tell the user why."""
-        view = self._store.get(DebugView)
+        view = self._store.mode_view(DebugView)
         text = self._store.ui.filter
         state = selection.debugger_state(self._store.ui)
         selected_step = selection.selected_step(view, self._store.ui)
         try:
             targets = (
-                [(hit.step, hit.message) for hit in matches.find_matches(view.branch, text)]
+                [(hit.step, hit.message_id) for hit in matches.search_branch(view.branch, text)]
                 if text
                 else self._find_elections_and_faults()
             )
@@ -117,7 +117,7 @@ class SearchController:
                 for target in targets
                 if (target[0] >= selected_step + (not inclusive) if direction > 0 else target[0] < selected_step)
             ]
-        searches_everything = inclusive and self._protocols.is_observed  # a value is followed from its first message
+        searches_everything = inclusive and self._protocols.has_user_nodes  # a value is followed from its first message
         if searches_everything:
             beyond = targets
         if beyond:
@@ -140,11 +140,11 @@ class SearchController:
     def _find_elections_and_faults(self) -> list[tuple[int, int]]:
         """Return the step and message ID of every leader election and fault."""
         targets = []
-        for row in self._store.get(DebugView).branch.rows:
+        for row in self._store.mode_view(DebugView).branch.rows:
             elections = [
                 turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"
             ]
-            if row.kind == FAULT and not all(map(is_first_start, row.events)):
+            if row.kind == EXTERNAL_EVENT and not all(map(is_first_start, row.events)):
                 targets.append((row.step, 0))
             elif elections:
                 targets.append((elections[0].step, elections[0].trigger if row.messages else 0))

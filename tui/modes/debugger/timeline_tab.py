@@ -65,7 +65,7 @@ class TimelineTab:
         self._dashboard = context.dashboard
         self._store = context.store
         self._session = context.session
-        self._lab = context.controller(LabMode)
+        self._lab = context.controller_for_class(LabMode)
         self._debugger = debugger
         self._lab_timeline: BuiltinLabTimeline | None = None
         self.auto_scroll = AutoScroll(context.store)
@@ -116,12 +116,12 @@ class TimelineTab:
                 break
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
         is_live = self._lab_timeline is not None
-        step = None if is_live else _find_replay_step(self._store.get(DebugView).branch, view)
+        step = None if is_live else _find_replay_step(self._store.mode_view(DebugView).branch, view)
         self._debugger.run_command_at(step, command)
 
     def _has_detector_states(self) -> bool:
         """Return whether the trace includes the state of every running node's failure detector."""
-        branch = self._store.get(DebugView).branch
+        branch = self._store.mode_view(DebugView).branch
         running = (node.node for node in self._store.view.nodes.values() if node.process == "up")
         return all(detector_at(branch.trace, node, branch.step_count) is not None for node in running)
 
@@ -159,7 +159,7 @@ class TimelineTab:
             self._debugger.attach(run)
             return True
 
-        if not (playback.recording.has_trace or self._store.view.is_own):
+        if not (playback.recording.has_trace or self._store.view.has_user_nodes):
             self._dashboard.show_toast(
                 "no timeline: this recording has no messages. While recording, run ':messages on' first", bad=True
             )

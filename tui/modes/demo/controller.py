@@ -21,7 +21,7 @@ from tui.modes.demo.runs import DemoRuns, RunSwitcher
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.watchdog import LiveRunWatchdog
 from tui.modes.incidents.reducer import reconcile_selection
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -55,18 +55,18 @@ class DemoController(Controller):
 
     @property
     def _state(self) -> DemoState:
-        return self._store.ui.of(DemoState)
+        return self._store.ui.mode_state(DemoState)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Keep the incident selection valid, because the demo's main pane reuses the incident panes."""
-        return reconcile_selection(ui, self._store.get(IncidentView)) if ui.screen == "demo" else ui
+        return reconcile_selection(ui, self._store.mode_view(IncidentView)) if ui.screen == "demo" else ui
 
     def enter(self) -> None:
         """Show the first question and start the clock."""
         self._go_to_incident(0)
         self._dashboard.run_in_background(self._run_clock(), "clock")
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Handle an action. Any unrelated key cancels a pending quit confirmation or closes the agenda."""
         if self._state.agenda_cursor >= 0:
             self._handle_agenda_action(action.name)
@@ -93,7 +93,7 @@ class DemoController(Controller):
 
     def replace_failing_run(self) -> None:
         """Switch to a recording if the current run would take too long, fails to start or has the wrong verdict."""
-        if problem := self._watchdog.find_problem(self._store.get(IncidentView), self._state):
+        if problem := self._watchdog.find_problem(self._store.mode_view(IncidentView), self._state):
             self._switcher.fall_back_to_recording(problem)
 
     # ---- steps ------------------------------------------------------------------------------------------------------
@@ -108,11 +108,11 @@ class DemoController(Controller):
         index = DemoState.STEPS.index(self._state.step) + offset
         if index >= 0:
             self._set_state(replace(self._state, step=DemoState.STEPS[index]))
-            if offset > 0 and self._state.step in SIDES:
+            if offset > 0 and self._state.step in VARIANTS:
                 self._switcher.start_variant(self._state.step)
 
     def _set_frozen(self, *, frozen: bool) -> None:
-        if frozen and not any(run.phase == "running" for run in self._store.get(IncidentView).runs.values()):
+        if frozen and not any(run.phase == "running" for run in self._store.mode_view(IncidentView).runs.values()):
             return  # nothing to freeze
         self._set_state(replace(self._state, is_frozen=frozen))
         self._switcher.set_frozen(frozen=frozen)
@@ -160,8 +160,8 @@ class DemoController(Controller):
         """Quit after confirmation: the shell's quit dialog if a run is active, or else a second key press."""
         if (
             self._state.quit_pending
-            or self._store.get(IncidentView).running_sides
-            or self._store.get(IncidentView).queued_variants
+            or self._store.mode_view(IncidentView).running_variants
+            or self._store.mode_view(IncidentView).queued_variants
         ):
             self._dashboard.request_quit()
         else:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 
 TOPICS = {"stage": "Demo"}
@@ -21,7 +21,7 @@ FOOTER = Footer(
             "agenda": 4,
             "quit-demo": 2,
         },
-        GENERAL_KEYS,
+        FOOTER_TAIL_PRIORITIES,
     )
 )
 

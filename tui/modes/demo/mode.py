@@ -33,7 +33,7 @@ class DemoMode(Mode["DemoController"]):
     def create_controller(self, context: Context) -> DemoController:
         from tui.modes.demo.controller import DemoController
 
-        return DemoController(context, context.controller(IncidentsMode).runs)
+        return DemoController(context, context.controller_for_class(IncidentsMode).runs)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
         return keys.SCOPES

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ class PairPlayback:
 
     def __init__(self, view_owner: IncidentViewOwner) -> None:
         self._view_owner = view_owner
-        self._started = {variant: asyncio.Event() for variant in SIDES}
+        self._started = {variant: asyncio.Event() for variant in VARIANTS}
         self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
         self._is_frozen = False
 
@@ -56,7 +56,7 @@ class PairPlayback:
     def stop(self) -> None:
         """Cancel the playback, and reset both variants to not started."""
         self._is_frozen = False
-        self._started = {variant: asyncio.Event() for variant in SIDES}
+        self._started = {variant: asyncio.Event() for variant in VARIANTS}
         if self._cancel_scope is not None:
             self._cancel_scope.reschedule(asyncio.get_running_loop().time())
 
@@ -90,7 +90,7 @@ class PairPlayback:
         spec = load_incident(slug).spec
         playbacks = {
             variant: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
-            for variant, run_dir in zip(SIDES, run_dirs, strict=True)
+            for variant, run_dir in zip(VARIANTS, run_dirs, strict=True)
         }
         runs = {
             variant: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
@@ -106,7 +106,7 @@ class PairPlayback:
             )
         )
         async with asyncio.TaskGroup() as tasks:
-            for variant in SIDES:
+            for variant in VARIANTS:
                 tasks.create_task(
                     self._play_variant(
                         variant, playbacks[variant], runs[variant], 0.0 if variant in completed_variants else time_scale

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.dashboard import Dashboard
@@ -26,7 +26,7 @@ class DemoRuns(IncidentViewOwner, Protocol):
     """The part of `IncidentRuns` that the demo uses."""
 
     def select(self, slug: str) -> None: ...
-    async def run(self, slug: str, variants: tuple[str, ...], *, hold_workload: bool = False) -> None: ...
+    async def run(self, slug: str, variants: tuple[str, ...], *, for_demo: bool = False) -> None: ...
     async def stop(self) -> None: ...
     async def find_stored_pair(self, slug: str) -> tuple[Path, Path]: ...
     def start_workload(self, variant: str) -> None: ...
@@ -47,7 +47,7 @@ class RunSwitcher:
 
     @property
     def _state(self) -> DemoState:
-        return self._store.ui.of(DemoState)
+        return self._store.ui.mode_state(DemoState)
 
     def start_variant(self, variant: str) -> None:
         """Start a variant's workload, or its playback."""
@@ -108,7 +108,7 @@ class RunSwitcher:
             for variant in self._state.reached_variants:
                 self._runs.start_workload(variant)  # its step was reached before the run existed
             self._set_discarding(False)
-            await self._runs.run(slug, SIDES, hold_workload=True)  # discards the previous runs
+            await self._runs.run(slug, VARIANTS, for_demo=True)  # discards the previous runs
 
     async def _replay_unless_superseded(self, run_dirs: tuple[Path, Path], switch_id: int) -> None:
         await self._stop_runs()
@@ -119,7 +119,7 @@ class RunSwitcher:
 
     async def _play_from_current_step(self, run_dirs: tuple[Path, Path]) -> None:
         """Play a recording. The runs of earlier steps appear as already finished."""
-        incident = self._store.get(IncidentView).incident
+        incident = self._store.mode_view(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         demo = self._state
         for variant in demo.reached_variants:

@@ -24,9 +24,9 @@ class DemoScreen(ModeScreen):
 
     PANES = (Pane("stage", ""),)
     VIEW = IncidentView
-    TITLE = "stage_title"
-    SUMMARY = "stage_steps"
-    NARRATOR = "stage_sentence"
+    TITLE_BAR_ID = "stage_title"
+    SUMMARY_BAR_ID = "stage_steps"
+    NARRATION_BAR_ID = "stage_sentence"
 
     def body(self) -> ComposeResult:
         yield self._create_bar("stage")

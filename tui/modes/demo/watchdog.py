@@ -32,6 +32,6 @@ class LiveRunWatchdog:
                 expected = EXPECTED_VERDICTS[variant]
                 if verdict != expected:
                     return f"the {variant_name(variant)} run ended with {verdict} instead of {expected}"
-            is_delayed = is_delayed or (variant in view.running_sides and (run is None or not run.workload_start_ns))
+            is_delayed = is_delayed or (variant in view.running_variants and (run is None or not run.workload_start_ns))
         self._start_delay_s = self._start_delay_s + 1 if is_delayed else 0
         return "the run did not start" if self._start_delay_s > START_TIMEOUT_S else ""

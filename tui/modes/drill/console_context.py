@@ -53,11 +53,11 @@ class ConsoleContext:
 
     @property
     def state(self) -> DrillState:
-        return self.store.ui.of(DrillState)
+        return self.store.ui.mode_state(DrillState)
 
     @property
     def view(self) -> DrillView:
-        return self.store.get(DrillView)
+        return self.store.mode_view(DrillView)
 
     def update_state(self, **fields: object) -> None:
         self.store.dispatch(r.StateChanged(replace(self.state, **fields)))

@@ -103,7 +103,7 @@ class DrillController(Controller):
             "pin-line": self._log.toggle_pin,
             "restart-process": self._restart,
             "follow": self._filter_log_by_selection,
-            "first-line": lambda: self.move(-ALL_LINES),
+            "first-line": lambda: self.move_selection(-ALL_LINES),
             "previous-batch": partial(self._log.show_other_batch, -1),
             "next-batch": partial(self._log.show_other_batch, 1),
             "drill-command": self._command_line.open,
@@ -137,7 +137,7 @@ class DrillController(Controller):
         """Publish a new view, ring the bell for an unacknowledged page, and load the selected batch's log if needed."""
         if len(view.pages) > len(self._console.view.pages) and view.acknowledged_s is None:
             self._dashboard.bell()
-        self._store.publish(view)
+        self._store.set_mode_view(view)
         batch = view.shown_batch(self._console.state.batch) if self._console.state.batch else None
         if (
             batch is not None
@@ -152,7 +152,7 @@ class DrillController(Controller):
         """Start a drill."""
         self._dashboard.run_in_background(self._drill.run(), "drill")
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         if action.name == "select-severity":
             if self._console.state.dialog == "severity" and key:
                 self._dialogs.select_option(int(key) - 1)
@@ -164,7 +164,7 @@ class DrillController(Controller):
     def _acknowledge(self) -> None:
         self._console.execute("ack")
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the selection in the open dialog or the focused pane, or scroll a text pane."""
         store = self._store
         state = self._console.state
@@ -187,13 +187,13 @@ class DrillController(Controller):
         view = self._console.view
         ui = self._store.ui
         name = self._dashboard.focused_pane()
-        for row_pane in self._dashboard.row_panes(name):
+        for row_pane in self._dashboard.visible_panes(name):
             lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), row_pane.content_width, ALL_LINES)
             self._store.dispatch(r.Scrolled(min(by, max(0, len(lines) - row_pane.content_height) - ui.scroll)))
 
     def jump_to_newest(self) -> None:
         """Select the last row. In the log of the newest batch, also resume following new lines."""
-        self.move(ALL_LINES)
+        self.move_selection(ALL_LINES)
         newest = self._console.view.batches[-1:]
         if self._dashboard.focused_pane() == "log" and newest and self._console.state.batch == newest[0].number:
             self._console.update_state(batch=0, selected_line_id="")
@@ -211,7 +211,7 @@ class DrillController(Controller):
                 return changes.change_ids(view)
         return []
 
-    def back(self) -> bool:
+    def handle_escape(self) -> bool:
         """Handle escape: clear the log filter, else return to the newest batch. Return whether the key was used."""
         if self._store.ui.zoom:
             return False

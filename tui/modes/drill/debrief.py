@@ -108,13 +108,13 @@ def _summarize_effects(log: DrillLog, measured: Effects | None, warnings: tuple[
     trainee_settings = {action.action.argument for action in log.actions if action.action.verb == Verb.MITIGATE}
     settings = tuple(
         SettingEffect(
-            effect.settings[0],
+            effect.changes[0],
             measured.classify(effect),
             effect.violations,
-            effect.settings[0] in trainee_settings,
+            effect.changes[0] in trainee_settings,
             _explain_served(measured, effect),
         )
-        for effect in measured.single_settings
+        for effect in measured.single_change_runs
     )
     return MeasuredEffects(
         settings, measured.unmitigated.violations, measured.minimal_fix, measured.measured_locally, warnings

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -36,7 +36,7 @@ _FOOTER_GROUPS = (
         "close-dialog": 0,
     },
     {"post-mortem": 0, "repeat-drill": 0},
-    GENERAL_KEYS,
+    FOOTER_TAIL_PRIORITIES,
 )
 # Dialog -> the footer's label for the Enter key.
 ENTER_KEY_LABELS = {
@@ -347,12 +347,12 @@ ACTIONS = (
 
 def scopes(ui: UiState) -> frozenset[str]:
     """Return the scopes whose actions are active, which depends on the screen and the open dialog."""
-    if dialog := ui.of(DrillState).dialog:
-        return frozenset({"global", "general", "dialog", *_DIALOG_SCOPES.get(dialog, ())})
-    return frozenset({"global", "general", "rows", "panes", "console" if ui.screen == CONSOLE_SCREEN else "debrief"})
+    if dialog := ui.mode_state(DrillState).dialog:
+        return frozenset({"global", "tools", "dialog", *_DIALOG_SCOPES.get(dialog, ())})
+    return frozenset({"global", "tools", "rows", "panes", "console" if ui.screen == CONSOLE_SCREEN else "debrief"})
 
 
 def footer(ui: UiState) -> Footer:
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     labels = {"submit-dialog": (ENTER_KEY_LABELS[state.dialog],)} if state.dialog in ENTER_KEY_LABELS else {}
     return Footer(_FOOTER_GROUPS, state.disabled_actions, labels)

@@ -18,7 +18,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
     - If the selected batch (one run of the workload) does not exist, select the newest one.
     - Disable the keys that cannot act now, such as acknowledge before the first alert.
     """
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     screen = CONSOLE_SCREEN if drill.in_progress else "debrief"
     if screen != ui.screen:
         ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
@@ -48,14 +48,14 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         batch=state.batch if state.batch in known else 0,
         has_seen_metrics=state.has_seen_metrics or (bool(drill.pages) and is_focused(ui, "batch_metrics")),
     )
-    return ui.updated(state)
+    return ui.with_mode_state(state)
 
 
 def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the log filter changes."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.kind == "/"
     if ui.pane != before.pane or ui.filter != before.filter or (is_searching and ui.prompt is not before.prompt):
-        return ui.changed(DrillState, selected_line_id="", selected_item="")
+        return ui.with_mode_fields(DrillState, selected_line_id="", selected_item="")
     return ui
 
 
@@ -65,7 +65,7 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
     If no line is selected after the user has confirmed a search of all batches, select the newest match. The selection
     then stays on that line when newer matches arrive.
     """
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     if state.selected_line_copy is not None and state.selected_line_copy.reference == state.selected_line_id:
         return ui
     entry = None
@@ -76,5 +76,5 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
     elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
         entry = next(reversed(log.find_matches(drill, ui).entries), None)
     if entry is not None:
-        return ui.changed(DrillState, selected_line_id=entry.reference, selected_line_copy=entry)
-    return ui if state.selected_line_copy is None else ui.changed(DrillState, selected_line_copy=None)
+        return ui.with_mode_fields(DrillState, selected_line_id=entry.reference, selected_line_copy=entry)
+    return ui if state.selected_line_copy is None else ui.with_mode_fields(DrillState, selected_line_copy=None)

@@ -90,7 +90,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     backends: dict[str, tuple[str, ...]]
     runs_dir: Path
     history_dir: Path | None
-    effects_dir: Path | None
+    matrix_results_dir: Path | None
     blind: bool
     checkpoint: ClaimedCheckpoint | None = None
     trainee: str = ""
@@ -220,7 +220,7 @@ class DrillRun:
     def _build_debrief(self, drill: SavedDrill) -> Debrief:
         slug = self._options.spec.slug
         warnings: list[str] = []
-        measured = load_effects(self._options.effects_dir, slug, warnings.append) if slug != LAB else None
+        measured = load_effects(self._options.matrix_results_dir, slug, warnings.append) if slug != LAB else None
         return build_debrief(drill, self._options.spec, measured, tuple(warnings))
 
     async def _run_session(self) -> DrillLog:
@@ -316,7 +316,7 @@ class DrillRun:
         hints_used = sum(record.action.verb == Verb.HINT for record in session.actions)
         affected = [batch for batch in session.batches if batch.affected and not batch.invalid]
         return DrillView(
-            objective=spec.report.task,
+            objective=spec.report.goal,
             level=self._plan.level,
             batch_interval_s=interval_s,
             batches_max=len(self._plan.batches),
@@ -333,7 +333,7 @@ class DrillRun:
             has_hints=hints_used < len(spec.drill.hints),
             hints=self._list_hints(),
             hint_cost=HINT_COST,
-            is_paused=session.is_held,
+            is_paused=session.is_paused,
             acknowledged_s=next(
                 (action.at_s for action in session.actions if action.action.verb == Verb.ACKNOWLEDGE), None
             ),

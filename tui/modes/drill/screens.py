@@ -11,7 +11,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, selected_older_batch
 from tui.modes.drill.panes.status import rows as status_rows
@@ -50,9 +50,11 @@ class ConsoleScreen(ModeScreen):
 
     PANES = tuple(Pane(name, PANE_TITLES[name]) for name in CONSOLE_PANES)
     VIEW = DrillView
-    TITLE = "drill_title"  # this and the next two name the panes (see `DrillMode.panes`) that draw the fixed rows
-    SUMMARY = "batches"
-    NARRATOR = "console_narrator"
+    TITLE_BAR_ID = (
+        "drill_title"  # this and the next two name the panes (see `DrillMode.panes`) that draw the fixed rows
+    )
+    SUMMARY_BAR_ID = "batches"
+    NARRATION_BAR_ID = "console_narrator"
     _dialog = ""
     _selected_older_batch: int | None = None
     _escape_target_label = ""  # such as "batch 7", if the Escape key would return to the newest batch
@@ -76,9 +78,9 @@ class ConsoleScreen(ModeScreen):
         dialog_pane = Pane(DIALOG_PANE, DIALOG_TITLES[self._dialog])
         return (dialog_pane,) if self.single else (dialog_pane, *self.PANES)
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Update the dialog and the side panes, then repaint as `ModeScreen` does."""
-        dialog = ui.of(DrillState).dialog
+        dialog = ui.mode_state(DrillState).dialog
         if dialog != self._dialog:
             self._dialog = dialog
             self._layout_key = ()
@@ -159,9 +161,9 @@ class DebriefScreen(ModeScreen):
         Pane("mitigations", "MITIGATIONS"),
     )
     VIEW = DrillView
-    TITLE = "drill_title"
-    SUMMARY = "batches"
-    NARRATOR = "debrief_narrator"
+    TITLE_BAR_ID = "drill_title"
+    SUMMARY_BAR_ID = "batches"
+    NARRATION_BAR_ID = "debrief_narrator"
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.catalog import CatalogEntry as ListedIncident
-from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_packs, scan_specs
-from scenarios.original_reports import load_report_rows
+from scenarios.catalog import errors_without_entry, find_entry, list_entries, scan_packs, scan_specs
+from scenarios.original_reports import load_incident_summaries
 from scenarios.verdict.verdicts import find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
@@ -89,7 +89,7 @@ class IncidentBrowser:
         The catalog includes user-supplied incidents, because the UI deselects an incident that the catalog lacks.
         """
         if not self.view.catalog:
-            rows = (*load_report_rows(), *(entry.row for entry in scan_packs()[0]))
+            rows = (*load_incident_summaries(), *(entry.row for entry in scan_packs()[0]))
             self.publish(
                 replace(
                     self.view,
@@ -115,7 +115,7 @@ class IncidentBrowser:
 
     def _read_catalog(self) -> tuple[CatalogEntry, ...]:
         specs = scan_specs()
-        for message in errors_of_unlisted(specs):
+        for message in errors_without_entry(specs):
             self._notify(message, True)
         return tuple(build_catalog_entry(incident, self._runs_dir) for incident in list_entries(specs))
 
@@ -154,7 +154,7 @@ class IncidentBrowser:
                 runs={
                     variant: run
                     for variant, run in stored_runs.items()
-                    if variant not in (*view.running_sides, *view.queued_variants)
+                    if variant not in (*view.running_variants, *view.queued_variants)
                 }
                 | session_runs,
                 stored_runs_loaded=True,
@@ -171,7 +171,7 @@ class IncidentBrowser:
                     self._notify(f"{last.run_dir}: {error}", True)
         return runs
 
-    async def show_finished_runs(self, *run_dirs: Path) -> None:
+    async def show_run_dirs(self, *run_dirs: Path) -> None:
         """Show the given stored runs of one incident. Raise `UsageError` if a path is not a run directory."""
         loaded = [await asyncio.to_thread(load_run_dir, run_dir) for run_dir in run_dirs]
         slug = loaded[0].slug
@@ -189,7 +189,7 @@ class IncidentBrowser:
     async def show_run_dir_with_counterpart(self, run_dir: Path) -> None:
         """Show a stored run beside the other variant's run, if any. Raise `UsageError` for an invalid directory."""
         other = await asyncio.to_thread(find_counterpart, run_dir)
-        await self.show_finished_runs(run_dir, *([] if other is None else [other]))
+        await self.show_run_dirs(run_dir, *([] if other is None else [other]))
 
     async def find_stored_pair(self, slug: str) -> tuple[Path, Path]:
         """Return the directories of the latest stored pair in which the broken run failed and the fixed run passed.

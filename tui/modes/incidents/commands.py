@@ -6,16 +6,28 @@ help that appears below the prompt while the user types. A *live setting* is one
 
 from __future__ import annotations
 
-from cluster.commands import parse, verb_at
+from cluster.commands import find_leading_verb, parse
 from cluster.commands.dialect import Dialect, incident_dialect
-from cluster.commands.verbs import RUN_BY_NAME
+from cluster.commands.verbs import INCIDENT_VERBS_BY_NAME
 from cluster.commands.verbs.incident import ACTIONS
 from cluster.core.errors import UsageError
 from scenarios.watch.messages import RunDescription
 from tui.modes.incidents.view import IncidentView
 from tui.state import PreviewLine, hints
 
-VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "isolate", "latency", "loss", *RUN_BY_NAME)
+VERBS = (
+    "pause",
+    "crash",
+    "restart",
+    "resume",
+    "heal",
+    "set",
+    "partition",
+    "isolate",
+    "latency",
+    "loss",
+    *INCIDENT_VERBS_BY_NAME,
+)
 # Replaces the standard help for `set`, which describes the lab's command of the same name.
 SET_HELP = "Change a live setting now, or any setting for the next run."
 # The space below the prompt in an 80-column terminal.
@@ -39,7 +51,7 @@ def preview_command(view: IncidentView, variant: str, text: str) -> tuple[Previe
     """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
     next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in complete_command(view, variant, text)]
     lines = ["  ".join(next_words)] if next_words else []
-    verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
+    verb = find_leading_verb(text) or INCIDENT_VERBS_BY_NAME.get(text.split(" ", 1)[0].lower())
     if " " in text.strip():
         try:
             effect = parse(text, command_dialect(view, variant)).predicted_effect()
@@ -69,7 +81,7 @@ def complete_command(view: IncidentView, variant: str, text: str) -> list[str]:
         candidates = (_failpoint_names(view, variant), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
         candidates = view.editor_names(variant) if len(words) == 1 else ()
-    elif words[0] in RUN_BY_NAME:
+    elif words[0] in INCIDENT_VERBS_BY_NAME:
         candidates = _complete_response_fault(view, variant, words)
     else:
         candidates = view.process_names(variant)

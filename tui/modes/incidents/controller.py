@@ -25,7 +25,7 @@ from tui.modes.incidents.editor_prompt import EDITOR_PROMPT_KIND, EditorPrompt
 from tui.modes.incidents.reducer import SelectionChanged, VariantChosen, apply_view_change, reconcile_selection
 from tui.modes.incidents.search import SEARCH_PROMPT_KIND, IncidentSearch
 from tui.modes.incidents.setting_values import value_cycle
-from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, FIXED, SIDES, IncidentState
+from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, FIXED, VARIANTS, IncidentState
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
-TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when the pane is zoomed (maximized)
+TABLE_PANES = (*VARIANTS, "differences")  # the panes whose table scrolls when the pane is zoomed (maximized)
 
 
 class IncidentController(Controller):
@@ -55,9 +55,9 @@ class IncidentController(Controller):
             store,
             dashboard,
             "run:",
-            label=lambda: f"{variant_name(self._state.side)}:",
-            complete=lambda text: commands.complete_command(self._view, self._state.side, text),
-            preview=lambda text: commands.preview_command(self._view, self._state.side, text),
+            label=lambda: f"{variant_name(self._state.variant)}:",
+            complete=lambda text: commands.complete_command(self._view, self._state.variant, text),
+            preview=lambda text: commands.preview_command(self._view, self._state.variant, text),
             run_command=self.send_command,
         )
         self._search = IncidentSearch(store, self._select_incident)
@@ -83,15 +83,15 @@ class IncidentController(Controller):
 
     @property
     def _view(self) -> IncidentView:
-        return self._store.get(IncidentView)
+        return self._store.mode_view(IncidentView)
 
     @property
     def _state(self) -> IncidentState:
-        return self._store.ui.of(IncidentState)
+        return self._store.ui.mode_state(IncidentState)
 
     def publish(self, view: IncidentView) -> None:
         """Publish a new view, and update the UI state that depends on it."""
-        self._store.publish(view, apply_view_change(self._store.ui, self._view, view))
+        self._store.set_mode_view(view, apply_view_change(self._store.ui, self._view, view))
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         return reconcile_selection(ui, self._view) if ui.screen in SCREENS else ui
@@ -105,7 +105,7 @@ class IncidentController(Controller):
     def row_text(self) -> str:
         pane = self._dashboard.focused_pane()
         if pane == "incident_verdict" and (records := self._selected_violation_records()):
-            outcome = self._view.runs[self._state.side].outcome
+            outcome = self._view.runs[self._state.variant].outcome
             assert outcome is not None, "only a finished run has records"
             evidence = outcome.violations.evidence
             violation = evidence[min(self._state.violation_index, len(evidence) - 1)]
@@ -157,7 +157,7 @@ class IncidentController(Controller):
         self._show_screen("incidents")
         self._dashboard.run_in_background(self._load_catalog(), "list")
 
-    def watch(self, variant: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
+    def start_initial_run(self, variant: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
         """Start one run immediately, for `run --watch`.
 
         `settings` are given as NAME=VALUE. `without` names the parts to leave out: "faults", "workload" or both.
@@ -174,7 +174,7 @@ class IncidentController(Controller):
 
         self._dashboard.run_in_background(begin(), "watch")
 
-    def open_finished_run(self, run_dir: Path) -> None:
+    def show_stored_run(self, run_dir: Path) -> None:
         """Show a stored run from its directory."""
 
         async def open_run() -> None:
@@ -182,7 +182,7 @@ class IncidentController(Controller):
             await self.runs.show_run_dir_with_counterpart(run_dir)
             self._store.dispatch(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
-            self._store.dispatch(VariantChosen(first if self._view.differences is None else SIDES[0]))
+            self._store.dispatch(VariantChosen(first if self._view.differences is None else VARIANTS[0]))
 
         self._dashboard.run_in_background(open_run(), "visit")
 
@@ -198,7 +198,7 @@ class IncidentController(Controller):
         await self.runs.load_catalog()
         await self.runs.load_stored_runs(self._state.slug)
 
-    def back(self) -> bool:
+    def handle_escape(self) -> bool:
         """Go from a run to the catalog, or from the catalog to a running lab. Return whether the screen changed."""
         if self._store.ui.zoom:
             return False
@@ -216,7 +216,7 @@ class IncidentController(Controller):
 
     # ---- selection --------------------------------------------------------------------------------------------------
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the focused pane's cursor among incidents, settings, violations or processes, or scroll its table."""
         ui = self._store.ui
         view = self._view
@@ -231,15 +231,15 @@ class IncidentController(Controller):
         elif self._dashboard.focused_pane() == "incident_settings":
             self._step_through("setting", tuple(setting.name for setting in view.settings), by)
         elif self._dashboard.focused_pane() == "incident_verdict":
-            outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
+            outcome = view.runs[self._state.variant].outcome if self._state.variant in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
             self._store.dispatch(
                 SelectionChanged("violation_index", min(max(0, self._state.violation_index + by), max(0, count - 1)))
             )
         else:
-            self._step_through("process", view.process_names(self._state.side), by)
+            self._step_through("process", view.process_names(self._state.variant), by)
 
-    def scroll(self, lines: int) -> None:
+    def scroll_up(self, lines: int) -> None:
         """Scroll the catalog's details pane, or the run screen's zoomed table."""
         if self._store.ui.screen == "run":
             self._scroll_table_down(-lines)
@@ -255,7 +255,7 @@ class IncidentController(Controller):
         """Scroll a zoomed table. Return False if the focused pane has no rows to scroll to."""
         ui = self._store.ui
         name = self._dashboard.focused_pane()
-        if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.row_panes(name)):
+        if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.visible_panes(name)):
             return False
         # Imported on first use, because importing the panes would slow down startup.
         from tui.modes.incidents.panes import broken, differences, fixed, scrolling
@@ -274,7 +274,7 @@ class IncidentController(Controller):
         index = self._store.ui.pane
         for _ in range(count):
             index = (index - 1 + by) % max(1, count) + 1
-            if self._store.ui.screen != "run" or index > len(SIDES) or SIDES[index - 1] == self._state.side:
+            if self._store.ui.screen != "run" or index > len(VARIANTS) or VARIANTS[index - 1] == self._state.variant:
                 break
         self._store.dispatch(r.PaneChosen(count, to=index))
 
@@ -301,7 +301,7 @@ class IncidentController(Controller):
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         self._action_handlers()[action.name]()
 
     def _action_handlers(self) -> dict[str, Callable[[], None]]:
@@ -311,8 +311,8 @@ class IncidentController(Controller):
             "find-incident": self._search.open,
             "run-broken": partial(self.start_runs, (BROKEN,)),
             "run-fixed": partial(self.start_runs, (FIXED,)),
-            "run-both": partial(self.start_runs, SIDES),
-            "run-first": partial(self.start_runs, SIDES),
+            "run-both": partial(self.start_runs, VARIANTS),
+            "run-first": partial(self.start_runs, VARIANTS),
             "run-manual": partial(self.start_runs, (BROKEN,), manual=True),
             "stop-run": self._stop_runs,
             "side-broken": partial(self._store.dispatch, VariantChosen(BROKEN)),
@@ -343,7 +343,7 @@ class IncidentController(Controller):
         records of the selected violation.
         """
         if self._dashboard.focused_pane() == "differences":
-            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=SIDES.index(self._state.side) + 1))
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=VARIANTS.index(self._state.variant) + 1))
         elif records := self._selected_violation_records():
             self._dashboard.open("records", records)
         else:
@@ -351,11 +351,11 @@ class IncidentController(Controller):
 
     def _selected_violation_records(self) -> list[tuple[str, str]]:
         """Return the raw records behind the selected violation."""
-        return self.runs.violation_records(self._state.side, self._state.violation_index)
+        return self.runs.violation_records(self._state.variant, self._state.violation_index)
 
     def start_runs(self, variants: tuple[str, ...], *, manual: bool = False) -> None:
         """Show the run screen and start the given variants. A `manual` run asks before each fault."""
-        variant = self._state.side if self._state.side in variants else variants[0]
+        variant = self._state.variant if self._state.variant in variants else variants[0]
         self._show_screen("run")
         self._store.dispatch(VariantChosen(variant))
         self._store.set_ui_fields(status=StatusText())  # "for the next run" no longer applies
@@ -378,13 +378,13 @@ class IncidentController(Controller):
         if setting is None:
             self._dashboard.show_toast("this incident has no settings", bad=True)
             return
-        if view.accepts_commands(self._state.side) and not setting.is_live:
+        if view.accepts_commands(self._state.variant) and not setting.is_live:
             self._dashboard.show_toast(
                 f"{setting.name} cannot change during a run: change it after the run ends", bad=True
             )
             return
-        values = value_cycle(view, setting, self._state.side)
-        if view.accepts_commands(self._state.side):
+        values = value_cycle(view, setting, self._state.variant)
+        if view.accepts_commands(self._state.variant):
             self.send_command(f"set {setting.name} {values[0]}")
         else:
             self._set_first_valid_value(setting.name, values)
@@ -403,7 +403,7 @@ class IncidentController(Controller):
             self._dashboard.show_toast(first_error, bad=True)
 
     def _set_for_next_run(self, name: str, value: str) -> None:
-        variant = self._state.side
+        variant = self._state.variant
         self.runs.override_setting(self._state.slug, variant, name, value)
         self._store.set_ui_fields(
             status=StatusText(f"the next {variant_name(variant)} run will use {name}={value}", f"{name}={value}")
@@ -411,8 +411,10 @@ class IncidentController(Controller):
 
     def _answer_fault_prompt(self, answer: str, status_text: str) -> None:
         """Send `answer` (inject or skip the fault) to the waiting run. Show `status_text` in the status line."""
-        self.runs.send_command(self._state.slug, self._state.side, answer)
-        self._store.set_ui_fields(status=StatusText(f"{status_text} ({variant_name(self._state.side)})", status_text))
+        self.runs.send_command(self._state.slug, self._state.variant, answer)
+        self._store.set_ui_fields(
+            status=StatusText(f"{status_text} ({variant_name(self._state.variant)})", status_text)
+        )
 
     def _send_process_command(self, verb: str) -> None:
         self.send_command(f"{verb} {self._state.process}")
@@ -423,15 +425,15 @@ class IncidentController(Controller):
         try:
             words = text.replace("=", " ", 1).split()
             if (
-                not view.accepts_commands(self._state.side)
+                not view.accepts_commands(self._state.variant)
                 and words[:1]
                 and words[0].lower() == "set"
                 and len(words) == 3
             ):
                 self._set_for_next_run(words[1], words[2])
                 return
-            parse(text, commands.command_dialect(view, self._state.side))
-            self.runs.send_command(self._state.slug, self._state.side, text)
-            self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.side)})", text))
+            parse(text, commands.command_dialect(view, self._state.variant))
+            self.runs.send_command(self._state.slug, self._state.variant, text)
+            self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.variant)})", text))
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)

@@ -22,14 +22,16 @@ def format_focused_pane(pane: str, view: IncidentView, ui: UiState) -> str:
     - In the settings pane, or before the selected run has started: the selected setting as NAME=VALUE.
     - Otherwise: the `faultline run` command with the selected run's settings, seed and time scale.
     """
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     if pane == "differences" and view.differences is not None:
         return text_of(differences.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
-    run = view.runs.get(state.side)
+    run = view.runs.get(state.variant)
     if ui.screen != "run":
         return text_of(details.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
     if pane == "incident_settings" or run is None or run.description is None:
-        return f"{state.setting}={displayed_values(view, state.side).get(state.setting, '')}" if state.setting else ""
+        return (
+            f"{state.setting}={displayed_values(view, state.variant).get(state.setting, '')}" if state.setting else ""
+        )
     description = run.description
     defaults = {setting.name: setting.default_value(description.variant) for setting in view.settings}
     changed = [

@@ -11,7 +11,7 @@ import msgspec
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.demo import DemoSpec
 from scenarios.spec.questions import Questions
-from tui.modes.incidents.state import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, VARIANTS
 
 
 class CatalogEntry(msgspec.Struct, frozen=True):
@@ -100,7 +100,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
             return f"different time scales (×{broken.scale:g} and ×{fixed.scale:g})"
         if broken.manual_action_log != fixed.manual_action_log:
             return f"the {'broken' if broken.manual_action_log else 'fixed'} run was modified manually"
-        for variant, outcome in zip(SIDES, (broken, fixed), strict=True):
+        for variant, outcome in zip(VARIANTS, (broken, fixed), strict=True):
             for setting in self.settings:
                 actual = outcome.settings.get(setting.name, "")
                 if setting.former_values.get(actual, actual) != setting.default_value(variant):

@@ -24,7 +24,7 @@ class EditorPrompt:
 
     @property
     def _editor(self) -> str:
-        return self._store.ui.of(IncidentState).editor
+        return self._store.ui.mode_state(IncidentState).editor
 
     def open(self) -> None:
         if name := self._editor:

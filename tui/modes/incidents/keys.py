@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.incidents.state import IncidentState
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -26,7 +26,7 @@ _FOOTER_GROUPS = (
         "write": 2,
         "act-command": 3,
     },
-    GENERAL_KEYS,
+    FOOTER_TAIL_PRIORITIES,
 )
 # The footer shows `IDLE_ACTIONS` only while no run is in progress, and `RUNNING_ACTIONS` only during a run.
 IDLE_ACTIONS = frozenset({"run-broken", "run-fixed", "run-both", "run-manual", "records"})
@@ -263,7 +263,7 @@ def scopes(ui: UiState) -> frozenset[str]:
     """Return the scopes whose actions are available on the current screen."""
     if ui.screen != "run":
         return SHELL_SCOPES | {"incidents", "catalog"}
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     active = {"incidents", "run"}
     if state.prompt_target:
         active.add("manual-run")
@@ -274,7 +274,7 @@ def scopes(ui: UiState) -> frozenset[str]:
 
 def footer(ui: UiState) -> Footer:
     """Return the footer, without the actions that do not apply in the current state."""
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     hidden: set[str] = set()
     if ui.screen == "run":
         hidden |= IDLE_ACTIONS if state.is_busy else RUNNING_ACTIONS

@@ -13,20 +13,20 @@ from scenarios.records import Records, RecordsDamaged
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.questions import build_questions
 from scenarios.spec.settings import condition_holds
-from scenarios.verdict.incident_description import report_row_sections, spec_sections
+from scenarios.verdict.incident_description import spec_sections, unimplemented_incident_sections
 from scenarios.verdict.verdicts import last_runs
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import CatalogEntry, IncidentDetails, SettingInfo
-from tui.modes.incidents.state import BROKEN, SIDES
+from tui.modes.incidents.state import BROKEN, VARIANTS
 
 
 def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
     """Return each variant's typical workload duration at `scale`, where the spec records one."""
     return {
         variant: duration_s * scale
-        for variant, duration_s in zip(SIDES, spec.scenario.typical_durations_s, strict=True)
+        for variant, duration_s in zip(VARIANTS, spec.scenario.typical_durations_s, strict=True)
         if duration_s
     }
 
@@ -58,7 +58,7 @@ def build_catalog_entry(incident: ListedIncident, runs_dir: Path, *, spec_loaded
     row = incident.row
     last = last_runs(runs_dir, incident.row.slug) if incident.spec is not None else {}
     return CatalogEntry(
-        row.n,
+        row.number,
         row.slug,
         row.family,
         row.mechanism,
@@ -76,7 +76,7 @@ def build_incident_details(incident: ListedIncident) -> IncidentDetails:
     spec = incident.spec
     if spec is None:
         return IncidentDetails(
-            row.slug, row.n, incident.title, False, report_row_sections(row), spec_error=incident.error
+            row.slug, row.number, incident.title, False, unimplemented_incident_sections(row), spec_error=incident.error
         )
     settings = tuple(
         SettingInfo(
@@ -86,28 +86,28 @@ def build_incident_details(incident: ListedIncident) -> IncidentDetails:
             setting.fixed,
             setting.is_live,
             setting.help,
-            setting.formerly,
+            setting.renamed_values,
             setting.live_caveat,
         )
         for setting in spec.settings
     )
     return IncidentDetails(
         row.slug,
-        row.n,
+        row.number,
         incident.title,
         True,
         spec_sections(spec),
         settings,
         lesson=" ".join(spec.drill.lesson.split()),
         root_cause=spec.drill.right,
-        vulnerable_window=spec.window.what if spec.window is not None else "",
+        vulnerable_window=spec.window.description if spec.window is not None else "",
         runs_sequentially=spec.scenario.must_run_alone,
         symptoms=tuple(observable.description for observable in spec.observables),
         fault_kinds=tuple(
             dict.fromkeys(step.do for step in spec.faults if condition_holds(step.when, spec.variant_settings(BROKEN)))
         ),
         questions=build_questions(spec),
-        references=spec.report.real_world,
+        references=spec.report.references,
         demo=spec.demo,
         violation_rule=spec.verdict.violation_rule,
         minimal_fix=load_minimal_fix(row.slug),

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.setting_values import displayed_values, value_cycle
-from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, SIDES, IncidentState
+from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.shell.reducer import ModeChange
 from tui.state import UiState
@@ -25,7 +25,7 @@ class SelectionChanged(ModeChange, frozen=True):
     value: str | int
 
     def apply(self, ui: UiState) -> UiState:
-        return ui.changed(IncidentState, **{self.field: self.value})
+        return ui.with_mode_fields(IncidentState, **{self.field: self.value})
 
 
 class VariantChosen(ModeChange, frozen=True):
@@ -34,19 +34,19 @@ class VariantChosen(ModeChange, frozen=True):
     variant: str
 
     def apply(self, ui: UiState) -> UiState:
-        ui = ui.changed(IncidentState, side=self.variant)
-        if ui.screen == "run" and ui.pane <= len(SIDES):
+        ui = ui.with_mode_fields(IncidentState, variant=self.variant)
+        if ui.screen == "run" and ui.pane <= len(VARIANTS):
             # A variant's pane has the focus, so move the focus to the pane of the newly selected variant.
-            return replace(ui, pane=1 + SIDES.index(self.variant))
+            return replace(ui, pane=1 + VARIANTS.index(self.variant))
         return ui
 
 
 def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
     """Update the focus and the title bar after the view has changed from `old` to `new`."""
     # When the comparison of the two runs becomes available, the focus moves to it from either variant's pane.
-    if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(SIDES):
+    if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(VARIANTS):
         # Fixes are tried on the broken variant, whichever variant ran last.
-        ui = replace(ui, pane=DIFFERENCES_PANE).changed(IncidentState, side=BROKEN)
+        ui = replace(ui, pane=DIFFERENCES_PANE).with_mode_fields(IncidentState, variant=BROKEN)
     # While a run waits for the user to choose a fault, the title bar shows the incident's number as a badge.
     running = new.running_view
     waiting = (
@@ -62,10 +62,10 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 
     Also update the `IncidentState` fields that are derived from `view`, such as whether a run is in progress.
     """
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     # The first panes of the run screen show the variants.
-    variant = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
-    is_running = variant in view.running_sides
+    variant = VARIANTS[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(VARIANTS) else state.variant
+    is_running = variant in view.running_variants
     offers = view.runs[variant].pending_faults if is_running and variant in view.runs else ()
     processes = view.process_names(variant)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
@@ -76,16 +76,16 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
         process = offer_target
     editors = view.editor_names(variant) if is_running else ()
     setting = _selected_setting(state, view, variant, is_running=is_running)
-    return ui.changed(
+    return ui.with_mode_fields(
         IncidentState,
-        side=variant,
+        variant=variant,
         process=process,
         setting=setting.name if setting is not None else "",
         setting_key_labels=_setting_key_labels(setting, view, variant, is_running=is_running),
         editor=process if process in editors else next(iter(editors), ""),
         settings_locked=not any(setting.is_live or not is_running for setting in view.settings),
         prompt_target=offer_target,
-        is_busy=bool(view.running_sides or view.queued_variants),
+        is_busy=bool(view.running_variants or view.queued_variants),
         has_no_runs=view.has_no_runs,
         has_no_faults=view.incident is not None and view.incident.implemented and not view.incident.fault_kinds,
     )

@@ -28,7 +28,7 @@ from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import condition_holds, parse_setting, resolve_settings
 from scenarios.verdict.verdicts import estimate_duration_s
 from scenarios.watch.client import RunSession
-from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
+from scenarios.watch.messages import FREEZE, RESUME, START_WORKLOAD, CommandResponse, RunFinished, RunUpdate
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -41,7 +41,7 @@ from tui.modes.incidents.next_run import (
     partial_fix_to_keep,
     seed_to_reuse,
 )
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 
 SEED_BITS = 16
@@ -91,7 +91,7 @@ class IncidentRuns(IncidentBrowser):
         variants: Iterable[str],
         *,
         manual: bool = False,
-        hold_workload: bool = False,
+        for_demo: bool = False,
         without: tuple[str, ...] = (),
     ) -> None:
         """Run the given variants, and return when they have finished.
@@ -101,13 +101,13 @@ class IncidentRuns(IncidentBrowser):
             for_demo: Wait for `start_workload` before each workload, and use at least the spec's demo time scale.
             without: The parts of the incident to leave out of the run: "faults", "workload" or both.
         """
-        requested = [variant for variant in SIDES if variant in variants]
+        requested = [variant for variant in VARIANTS if variant in variants]
         await self._require_idle(slug)
         spec = _require_spec(slug)
         overrides = self._view_of(slug).overrides
-        if manual or len(requested) == len(SIDES):
+        if manual or len(requested) == len(VARIANTS):
             self._clear_used_overrides(slug)
-        answers = None if manual or len(requested) < len(SIDES) else fault_choices_to_repeat(self._view_of(slug))
+        answers = None if manual or len(requested) < len(VARIANTS) else fault_choices_to_repeat(self._view_of(slug))
         if manual and not self._has_faults(slug, requested[0], spec):
             self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
             raise UsageError("no faults to inject with these settings: press t to change a setting, or v to run both")
@@ -127,7 +127,7 @@ class IncidentRuns(IncidentBrowser):
         try:
             scale = max(
                 await self._choose_scale(spec, min_time_scale(before)),
-                spec.demo.scale if hold_workload and spec.demo is not None else 0.0,
+                spec.demo.scale if for_demo and spec.demo is not None else 0.0,
             )
             measured = {
                 variant: await asyncio.to_thread(estimate_duration_s, self._runs_dir, slug, variant, scale)
@@ -143,7 +143,7 @@ class IncidentRuns(IncidentBrowser):
                 scale=scale,
                 backends=self._defaults.backends,
                 without=without,
-                waits_for_go=hold_workload,
+                waits_for_go=for_demo,
                 is_manual=manual or answers is not None,
                 answers=answers,
             )
@@ -159,7 +159,7 @@ class IncidentRuns(IncidentBrowser):
                         )
             await self._warn_if_overloaded(slug, spec, scale)
         finally:
-            self._update_view(slug, running_sides=(), queued_variants=())
+            self._update_view(slug, running_variants=(), queued_variants=())
             self._idle.set()
 
     async def _require_idle(self, slug: str) -> None:
@@ -213,7 +213,7 @@ class IncidentRuns(IncidentBrowser):
         self._update_view(
             request.slug,
             queued_variants=tuple(other for other in view.queued_variants if other != variant),
-            running_sides=(*view.running_sides, variant),
+            running_variants=(*view.running_variants, variant),
         )
         run = RunView()
         self.latest_runs[request.slug, variant] = run
@@ -222,7 +222,7 @@ class IncidentRuns(IncidentBrowser):
             if self._is_cancelled:
                 await self._close_session(variant)
             elif variant in self._released_variants:
-                session.submit(GO)
+                session.submit(START_WORKLOAD)
             async for batch in session.updates():
                 run = apply_updates(run, batch)
                 self._handle_updates(variant, batch)
@@ -238,7 +238,9 @@ class IncidentRuns(IncidentBrowser):
             await self._close_session(variant)
             self._update_view(
                 request.slug,
-                running_sides=tuple(other for other in self._view_of(request.slug).running_sides if other != variant),
+                running_variants=tuple(
+                    other for other in self._view_of(request.slug).running_variants if other != variant
+                ),
             )
 
     def _publish_run(self, slug: str, variant: str, run: RunView) -> None:
@@ -271,9 +273,9 @@ class IncidentRuns(IncidentBrowser):
     def send_command(self, slug: str, variant: str, text: str) -> None:
         """Send a command to a run. Raise `UsageError` unless the run is in progress."""
         view = self._view_of(slug)
-        if variant not in self._sessions and variant in (*view.running_sides, *view.queued_variants):
+        if variant not in self._sessions and variant in (*view.running_variants, *view.queued_variants):
             raise UsageError(f"the {variant_name(variant)} run is still starting")
-        if variant not in view.running_sides:
+        if variant not in view.running_variants:
             raise UsageError(f"no {variant_name(variant)} run is in progress: press b, c or v to start one")
         self._unanswered_commands[variant, self._sessions[variant].submit(text)] = text
 
@@ -281,7 +283,7 @@ class IncidentRuns(IncidentBrowser):
         """Start the workload of a demo run, now or as soon as the run's processes are ready."""
         self._released_variants.add(variant)
         if variant in self._sessions:
-            self._sessions[variant].submit(GO)
+            self._sessions[variant].submit(START_WORKLOAD)
 
     def set_frozen(self, *, frozen: bool) -> None:
         """Freeze or resume all runs whose workload is in progress."""

@@ -40,10 +40,10 @@ class IncidentSearch:
             return
         matches = [
             entry.slug
-            for entry in self._store.get(IncidentView).catalog
+            for entry in self._store.mode_view(IncidentView).catalog
             if _matches_all_words(entry, typed.value.lower().split())
         ]
-        if typed.value.strip() and matches and self._store.ui.of(IncidentState).slug != matches[0]:
+        if typed.value.strip() and matches and self._store.ui.mode_state(IncidentState).slug != matches[0]:
             self._go_to(matches[0])
         self._store.dispatch(r.PromptOpened(replace(typed, preview=hints(_describe_matches(typed.value, matches)))))
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import SettingInfo
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 
 
@@ -30,14 +30,14 @@ def displayed_values(view: IncidentView, variant: str) -> dict[str, str]:
     run = view.runs.get(variant)
     if run is not None and run.settings:
         return run.settings
-    if variant in (*view.running_sides, *view.queued_variants):
+    if variant in (*view.running_variants, *view.queued_variants):
         return editable_values(view, variant)
     return {setting.name: setting.default_value(variant) for setting in view.settings}
 
 
 def differing_values(view: IncidentView) -> dict[str, tuple[str, str]]:
     """Map each setting that differs between the two displayed runs to its (broken, fixed) values."""
-    broken, fixed = (displayed_values(view, variant) for variant in SIDES)
+    broken, fixed = (displayed_values(view, variant) for variant in VARIANTS)
     return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
 
 

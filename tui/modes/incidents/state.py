@@ -10,7 +10,7 @@ from tui.state import ModeState
 
 BROKEN = "broken"
 FIXED = "canonical"  # the name in incident specs, run directories and JSON
-SIDES = (BROKEN, FIXED)
+VARIANTS = (BROKEN, FIXED)
 EXPECTED_VERDICTS = {BROKEN: "FAIL", FIXED: "PASS"}
 
 # Values of `UiState.pane` on the run screen. Panes 1 and 2 show the broken and the fixed run.
@@ -38,7 +38,7 @@ class IncidentState(ModeState, frozen=True):
     """
 
     slug: str = ""
-    side: str = BROKEN
+    variant: str = BROKEN
     process: str = ""
     setting: str = ""
     violation_index: int = 0

@@ -15,7 +15,7 @@ from scenarios.watch.ratings import bad_in_both_runs
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import CatalogEntry, IncidentDetails, SettingInfo
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.state import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.state import ModeView
 
 RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle
@@ -43,7 +43,7 @@ class IncidentView(ModeView, frozen=True):
     catalog: tuple[CatalogEntry, ...] = ()
     incident: IncidentDetails | None = None
     runs: dict[str, RunView] = {}
-    running_sides: tuple[str, ...] = ()
+    running_variants: tuple[str, ...] = ()
     queued_variants: tuple[str, ...] = ()
     overrides: dict[str, dict[str, str]] = {}
     manual_variants: tuple[str, ...] = ()
@@ -61,26 +61,26 @@ class IncidentView(ModeView, frozen=True):
     @property
     def is_busy(self) -> bool:
         """Whether a run of this incident is in progress or queued."""
-        return bool(self.running_sides or self.queued_variants)
+        return bool(self.running_variants or self.queued_variants)
 
     def accepts_commands(self, variant: str) -> bool:
         """Return whether a variant's run accepts commands, which it does until its workload ends."""
         run = self.runs.get(variant)
-        return variant in self.running_sides and not (run is not None and (run.is_over or run.phase == "ending"))
+        return variant in self.running_variants and not (run is not None and (run.is_over or run.phase == "ending"))
 
     @property
     def is_shutting_down(self) -> bool:
         """Whether all active runs have finished and are only shutting down."""
         return (
-            bool(self.running_sides)
+            bool(self.running_variants)
             and not self.queued_variants
-            and all(variant in self.runs and self.runs[variant].is_over for variant in self.running_sides)
+            and all(variant in self.runs and self.runs[variant].is_over for variant in self.running_variants)
         )
 
     @property
     def awaits_input(self) -> bool:
         """Whether a run is frozen until the user chooses a fault."""
-        return any(self.runs[variant].pending_faults for variant in self.running_sides if variant in self.runs)
+        return any(self.runs[variant].pending_faults for variant in self.running_variants if variant in self.runs)
 
     @property
     def has_no_runs(self) -> bool:
@@ -95,7 +95,7 @@ class IncidentView(ModeView, frozen=True):
     @property
     def expected_total_s(self) -> float:
         """The expected time to run both variants to their verdicts, or 0 if unknown."""
-        durations_s = [self.expected_duration_s.get(variant, 0.0) for variant in SIDES]
+        durations_s = [self.expected_duration_s.get(variant, 0.0) for variant in VARIANTS]
         if self.incident is None or not all(durations_s):
             return 0.0
         return (
@@ -110,7 +110,7 @@ class IncidentView(ModeView, frozen=True):
         return max(
             0.0,
             self.expected_duration_s.get(variant, 0.0)
-            - (run.workload_elapsed_s if run is not None and variant in self.running_sides else 0.0),
+            - (run.workload_elapsed_s if run is not None and variant in self.running_variants else 0.0),
         )
 
     @property
@@ -126,7 +126,7 @@ class IncidentView(ModeView, frozen=True):
     @property
     def comparable_outcomes(self) -> tuple[Outcome, Outcome] | None:
         """The broken and fixed outcomes, or None unless both runs have finished and can be compared."""
-        broken, fixed = (self.runs[variant].outcome if variant in self.runs else None for variant in SIDES)
+        broken, fixed = (self.runs[variant].outcome if variant in self.runs else None for variant in VARIANTS)
         if (
             broken is None
             or fixed is None
@@ -135,7 +135,7 @@ class IncidentView(ModeView, frozen=True):
             or self.is_from_earlier_session(BROKEN) != self.is_from_earlier_session(FIXED)
         ):
             return None
-        if len({{*self.runs[variant].answers} == {NO_FAULT} for variant in SIDES}) > 1:
+        if len({{*self.runs[variant].answers} == {NO_FAULT} for variant in VARIANTS}) > 1:
             return None  # only one run skipped its faults
         return None if self.incident.why_not_comparable(broken, fixed) else (broken, fixed)
 
@@ -177,7 +177,7 @@ def with_differences(view: IncidentView) -> IncidentView:
         view = msgspec.structs.replace(view, baseline_violations=outcome.violations.count)
     if view.comparable_outcomes is None:
         return msgspec.structs.replace(view, differences=None)
-    broken, fixed = (view.runs[variant] for variant in SIDES)
+    broken, fixed = (view.runs[variant] for variant in VARIANTS)
     # Values that are bad in both runs are marked as effects of the fault rather than of the bug.
     fault_effects = bad_in_both_runs(broken, fixed)
     runs = {variant: msgspec.structs.replace(run, bad_in_both=fault_effects) for variant, run in view.runs.items()}

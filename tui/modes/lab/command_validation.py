@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from cluster.commands import BY_NAME, Command, Roster, consequence, display_command, parse
+from cluster.commands import BY_STORED_NAME, Command, Roster, display_command, parse, predict_loss_warning
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.model import Wipe
 
@@ -33,7 +33,7 @@ def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> Valid
     """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
     command = parse(text, dialect)
     # The commands for single messages are not in the table. Like link faults, they need an armed keyboard.
-    danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"
+    danger = BY_STORED_NAME[command.verb].danger if command.verb in BY_STORED_NAME else "reversible"
     sentence = predict_consequence(command, roster, dialect)
     if sentence is None:
         return ValidatedCommand(text, danger)
@@ -49,8 +49,8 @@ def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> Valid
 
 def predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> str | None:
     """Return the warning that the user must confirm, if any."""
-    if not dialect.is_own:
-        return consequence(command, roster)
+    if not dialect.has_user_nodes:
+        return predict_loss_warning(command, roster)
     # For user-supplied nodes, the quorum is unknown, so there is no warning about losing it.
     resolved = command.resolved(roster)
     if isinstance(resolved, Wipe):

@@ -23,7 +23,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
@@ -110,7 +110,7 @@ class LabController(Controller):
 
     @property
     def _state(self) -> LabState:
-        return self._store.ui.of(LabState)
+        return self._store.ui.mode_state(LabState)
 
     @property
     def _roster(self) -> Roster:
@@ -122,7 +122,7 @@ class LabController(Controller):
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Run a key binding: control the replay, switch screens, send a command or change a display option."""
         if action.role == "replay":
             assert self.playback is not None, "replay keys exist only in a replay"
@@ -144,7 +144,7 @@ class LabController(Controller):
     def _open_inspector(self) -> None:
         ui = self._store.ui
         if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
-            self.playback.seek_to_line(ui.of(LabState).selected_group_id[0])
+            self.playback.seek_to_line(ui.mode_state(LabState).selected_group_id[0])
         else:
             self._dashboard.open("inspect")
 
@@ -191,7 +191,7 @@ class LabController(Controller):
             "armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm"
         )
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the selection down by `by` items in the focused list, such as the nodes, the faults or the event log."""
         fault_ids = self._fault_ids_in_order()
         if self._store.ui.screen == "detector":
@@ -231,7 +231,7 @@ class LabController(Controller):
         index = (self._state.chart_span_index + 1) % len(CHART_SPANS_S)
         self._store.dispatch(r.StateChanged(replace(self._state, chart_span_index=index)))
 
-    def scroll(self, lines: int) -> None:
+    def scroll_up(self, lines: int) -> None:
         """Scroll back by `lines`, or forward if `lines` is negative."""
         if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
             self._move_log_selection(-lines)
@@ -254,11 +254,11 @@ class LabController(Controller):
         is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
 
-    def step_overlay(self, by: int) -> None:
+    def switch_overlay_item(self, by: int) -> None:
         """Show the next or previous node in the inspector."""
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
-    def back(self) -> bool:
+    def handle_escape(self) -> bool:
         """Handle the escape key by unmarking all nodes. Return whether the key was handled."""
         # Escape first exits zoom and clears the filter. The shell handles both.
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked_nodes:
@@ -281,7 +281,7 @@ class LabController(Controller):
         if ui.prompt is not None and ui.prompt.kind == tuning_prompt.TUNE_COMMAND and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
             ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
-        return drop_missing_nodes(ui, view).changed(
+        return drop_missing_nodes(ui, view).with_mode_fields(
             LabState, undo_description=describe_undo(view, self._store.client_name)
         )
 
@@ -328,7 +328,7 @@ class LabController(Controller):
         if self.playback is not None:
             self._dashboard.set_interval(PLAYBACK_PERIOD_S, self._repaint_if_replay_advanced)
 
-    def position(self) -> Position | None:
+    def position(self) -> PlaybackProgress | None:
         """Return the playback position, or None for a live lab."""
         return self.playback.position if self.playback is not None else None
 
@@ -399,7 +399,7 @@ class LabController(Controller):
             self._command_line.open(choice.text.format(T=prompt.value))
         elif (prompt.kind, key) == ("disk", "k"):  # vi users press k to move up
             self._store.dispatch(r.PromptClosed())
-            self.move(-1)
+            self.move_selection(-1)
 
     def open_command_line(self, text: str = "") -> None:
         self._command_line.open(text)

@@ -15,7 +15,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import Position, SearchMatches
+from cluster.telemetry.outline import PlaybackProgress, SearchMatches
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_lines import build_line_filter
 from tui.shell.store import Store
@@ -61,7 +61,7 @@ class Playback(Protocol):
     def step_chapter(self, chapters: int = ..., /) -> ClusterView: ...
     def search(self, matches: Callable[[LogLine], bool], /) -> RecordingSearch: ...
     @property
-    def position(self) -> Position:
+    def position(self) -> PlaybackProgress:
         """The current position and the chapters."""
 
     @property
@@ -79,9 +79,9 @@ class PlaybackController:
         self._filter_searched = ""  # the filter that `_search` was started with
 
     @property
-    def position(self) -> Position:
+    def position(self) -> PlaybackProgress:
         """The playback position, together with the log lines that match the user's filter."""
-        return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
+        return replace(self._playback.position, matches=self._search.hits if self._search is not None else None)
 
     def do(self, action_name: str) -> None:
         """Run a replay action from `replay_keys.REPLAY_ACTIONS`, such as "step-on" (forward) or "step-back"."""
@@ -92,20 +92,20 @@ class PlaybackController:
                 self._toggle_playback()
             case "line-on" | "line-back":
                 matches = build_line_filter(self._store.view, self._store.ui)
-                self._store.jump(playback.step_line(1 if action_name == "line-on" else -1, matches))
+                self._store.replace_cluster_view(playback.step_line(1 if action_name == "line-on" else -1, matches))
                 event_text = playback.current_event_text
             case "chapter-on" | "chapter-back":
-                self._store.jump(playback.step_chapter(1 if action_name == "chapter-on" else -1))
+                self._store.replace_cluster_view(playback.step_chapter(1 if action_name == "chapter-on" else -1))
             case "step-on" | "step-back":
-                self._store.jump(playback.step(1 if action_name == "step-on" else -1))
+                self._store.replace_cluster_view(playback.step(1 if action_name == "step-on" else -1))
                 event_text = playback.current_event_text
             case "second-on" | "second-back":
                 by_us = SECOND_US if action_name == "second-on" else -SECOND_US
-                self._store.jump(playback.seek(playback.position_us + by_us))
+                self._store.replace_cluster_view(playback.seek(playback.position_us + by_us))
             case "begin":
-                self._store.jump(playback.seek(0))
+                self._store.replace_cluster_view(playback.seek(0))
             case "finish":
-                self._store.jump(playback.seek(playback.length_us))
+                self._store.replace_cluster_view(playback.seek(playback.length_us))
             case "slower" | "faster":
                 index = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
                 index += 1 if action_name == "faster" else -1
@@ -117,7 +117,7 @@ class PlaybackController:
         lab = self._store.view.lab
         assert lab is not None, "a view with a log has a lab"
         self._playback.pause()
-        self._store.jump(self._playback.seek(at_us - lab.at_us))
+        self._store.replace_cluster_view(self._playback.seek(at_us - lab.at_us))
         self._store.set_ui_fields(paused=True, status=StatusText())
 
     def _toggle_playback(self) -> None:
@@ -127,7 +127,7 @@ class PlaybackController:
             playback.pause()
             return
         if playback.position_us >= playback.length_us:
-            self._store.jump(playback.seek(0))
+            self._store.replace_cluster_view(playback.seek(0))
         playback.resume()
 
     def poll(self) -> bool:
@@ -153,6 +153,6 @@ class PlaybackController:
         playback = self._playback
         if playback.playing and playback.position_us >= playback.length_us:
             # Seek too, because the playback clock can reach the end before the last event has been applied.
-            self._store.jump(playback.seek(playback.length_us))
+            self._store.replace_cluster_view(playback.seek(playback.length_us))
             playback.pause()
             self._store.set_ui_fields(paused=True)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.commands import BY_NAME, display_command
+from cluster.commands import BY_STORED_NAME, display_command
 from cluster.commands.model import Tune
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.view import ClusterView, FaultView
@@ -29,21 +29,21 @@ class CursorMoved(ModeChange, frozen=True):
     def apply(self, ui: UiState) -> UiState:
         if not self.nodes:
             return ui
-        cursor = ui.of(LabState).selected_node
+        cursor = ui.mode_state(LabState).selected_node
         index = self.nodes.index(cursor) + self.offset if cursor in self.nodes else 0
-        return ui.changed(LabState, selected_node=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
+        return ui.with_mode_fields(LabState, selected_node=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
 
 
 class NodeMarkToggled(ModeChange, frozen=True):
     """Marks or unmarks the selected node."""
 
     def apply(self, ui: UiState) -> UiState:
-        state = ui.of(LabState)
+        state = ui.mode_state(LabState)
         if state.selected_node in state.marked_nodes:
-            return ui.changed(
+            return ui.with_mode_fields(
                 LabState, marked_nodes=tuple(node for node in state.marked_nodes if node != state.selected_node)
             )
-        return ui.changed(LabState, marked_nodes=(*state.marked_nodes, state.selected_node))
+        return ui.with_mode_fields(LabState, marked_nodes=(*state.marked_nodes, state.selected_node))
 
 
 class OptionCycled(ModeChange, frozen=True):
@@ -53,9 +53,9 @@ class OptionCycled(ModeChange, frozen=True):
 
     def apply(self, ui: UiState) -> UiState:
         values = {"order": NODE_SORT_ORDERS, "layout": TOPOLOGY_LAYOUTS}[self.option]
-        current = getattr(ui.of(LabState), self.option)
+        current = getattr(ui.mode_state(LabState), self.option)
         next_value = values[(values.index(current) + 1) % len(values)] if current in values else values[0]
-        return ui.changed(LabState, **{self.option: next_value})
+        return ui.with_mode_fields(LabState, **{self.option: next_value})
 
 
 class LogGroupSelected(ModeChange, frozen=True):
@@ -66,7 +66,7 @@ class LogGroupSelected(ModeChange, frozen=True):
     def apply(self, ui: UiState) -> UiState:
         if self.group_id is None:
             return replace(ui, follow=True)
-        return replace(ui, follow=False).changed(LabState, selected_group_id=self.group_id)
+        return replace(ui, follow=False).with_mode_fields(LabState, selected_group_id=self.group_id)
 
 
 class RumourSelected(ModeChange, frozen=True):
@@ -76,18 +76,18 @@ class RumourSelected(ModeChange, frozen=True):
     rumour_count: int
 
     def apply(self, ui: UiState) -> UiState:
-        rumour = ui.of(LabState).rumour_index + self.offset
-        return ui.changed(LabState, rumour_index=min(max(0, rumour), max(0, self.rumour_count - 1)))
+        rumour = ui.mode_state(LabState).rumour_index + self.offset
+        return ui.with_mode_fields(LabState, rumour_index=min(max(0, rumour), max(0, self.rumour_count - 1)))
 
 
 def drop_missing_nodes(ui: UiState, view: ClusterView) -> UiState:
     """Move the cursor off a node that has left the cluster, and drop the marks of such nodes."""
     nodes = view.nodes
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if nodes and state.selected_node not in nodes:
-        ui = ui.changed(LabState, selected_node=sorted_by_number(nodes)[0])
+        ui = ui.with_mode_fields(LabState, selected_node=sorted_by_number(nodes)[0])
     if any(node not in nodes for node in state.marked_nodes):
-        ui = ui.changed(LabState, marked_nodes=tuple(node for node in state.marked_nodes if node in nodes))
+        ui = ui.with_mode_fields(LabState, marked_nodes=tuple(node for node in state.marked_nodes if node in nodes))
     return ui
 
 
@@ -108,7 +108,7 @@ def describe_undo(view: ClusterView, client_name: str) -> StatusText:
         return StatusText(Tune(tuning.changes).canonical())
     if newest is None:
         return StatusText()
-    verb = BY_NAME.get(newest.fault.kind)
+    verb = BY_STORED_NAME.get(newest.fault.kind)
     undo_effect = verb.undo if verb is not None else ""
     state_note = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
     text = display_command(newest.fault.text)

@@ -27,7 +27,7 @@ def describe_lab_stopped_by_quit(view: ClusterView, ui: UiState, client_name: st
         return ""
     minutes, seconds = divmod((view.latest_event_us - view.lab.at_us) // 1_000_000, 60)
     faults = count(len(view.faults), "fault") if view.faults else "no faults"
-    recording = "recorded" if ui.of(LabState).recording else "not recorded"
+    recording = "recorded" if ui.mode_state(LabState).recording else "not recorded"
     return f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}."
 
 

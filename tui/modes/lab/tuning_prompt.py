@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS, TunableField
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, TunableParameter
 from cluster.commands.tuning import Tuning
 from tui.shell import reducer as r
 from tui.shell.store import Store
@@ -15,10 +15,10 @@ from tui.state import Prompt, hints
 
 TUNE_COMMAND = "tune"
 KEYS_HINT = "← → change · ↑ ↓ other setting · e enter a value · u undo · esc close"
-_FIELD_NAMES = tuple(TUNABLE_FIELDS)
+_FIELD_NAMES = tuple(TUNABLE_PARAMETERS)
 
 
-def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
+def selectable_values(field: TunableParameter, tuning: Tuning) -> list[str]:
     """Return the field's typical values and its current one. Quantities are in ascending order."""
     current = tuning.format_value(field.name)
     if current in field.examples:
@@ -28,7 +28,7 @@ def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
 
 def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
     """Return the prompt for one setting. `Prompt.value` holds `field_name`, not the setting's value."""
-    field = TUNABLE_FIELDS[field_name]
+    field = TUNABLE_PARAMETERS[field_name]
     current = tuning.format_value(field_name)
     values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))
     position = f"{_FIELD_NAMES.index(field_name) + 1}/{len(_FIELD_NAMES)}"
@@ -57,7 +57,7 @@ class TuningPrompt:
             self._field_name = _FIELD_NAMES[index % len(_FIELD_NAMES)]
             self.open(tuning)
         elif key in ("left", "right"):
-            values = selectable_values(TUNABLE_FIELDS[prompt.value], tuning)
+            values = selectable_values(TUNABLE_PARAMETERS[prompt.value], tuning)
             index = values.index(tuning.format_value(prompt.value)) + (1 if key == "right" else -1)
             if 0 <= index < len(values):
                 self._send(f"tune {prompt.value} {values[index]}")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.events import Event
-from cluster.telemetry.traffic import FAILED, FINISHING, RUNNING, PhaseChanged
+from cluster.telemetry.traffic import PHASE_FAILED, PHASE_FINISHING, PHASE_RUNNING, PhaseChanged
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.state import LabState
@@ -47,37 +47,37 @@ class UserNodeController(LabController):
         if not self._store.ui.has_lab or self.playback is not None:
             return
         self.start_trace()
-        if self._store.view.traffic.phase == FAILED:
+        if self._store.view.traffic.phase == PHASE_FAILED:
             self._dashboard.request_quit()
 
     def start_trace(self) -> None:
         """Start collecting the messages between nodes, for the timeline."""
-        self._context.controller(DebuggerMode).collect_trace()
+        self._context.controller_for_class(DebuggerMode).collect_trace()
 
     def _quit_on_failure(self, batch: tuple[Event, ...]) -> None:
         """Quit if the run cannot start or continue, so that its error is printed."""
-        if any(isinstance(event, PhaseChanged) and event.phase == FAILED for event in batch):
+        if any(isinstance(event, PhaseChanged) and event.phase == PHASE_FAILED for event in batch):
             self._dashboard.request_quit()
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Run a key binding. The final-check key asks for confirmation, because it ends the run."""
         if action.name != "final-check":
-            super().do(action, key)
-        elif self._store.view.traffic.phase == RUNNING:
+            super().run_action(action, key)
+        elif self._store.view.traffic.phase == PHASE_RUNNING:
             self._dashboard.confirm("finish", FINAL_CHECK_WARNING, "", partial(self.send, "finish"))
         else:
             self.send("finish")  # the response explains why there is nothing to finish
 
     # ---- scrolling --------------------------------------------------------------------------------------------------
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Move the selection down by `by` rows. The STDERR and CHECKER panes have no selection, and scroll instead."""
         if self._dashboard.focused_pane() in ("stderr", "checker"):
-            self.scroll(-by)
+            self.scroll_up(-by)
         else:
-            super().move(by)
+            super().move_selection(by)
 
-    def scroll(self, lines: int) -> None:
+    def scroll_up(self, lines: int) -> None:
         """Scroll the focused pane up by `lines`."""
         match self._dashboard.focused_pane():
             case "stderr":
@@ -85,23 +85,23 @@ class UserNodeController(LabController):
             case "checker":
                 self._scroll_checker(lines)
             case _:
-                super().scroll(lines)
+                super().scroll_up(lines)
 
     def _scroll_stderr(self, lines_up: int) -> None:
         ui = self._store.ui
         lines = stderr.matching_lines(self._store.view, ui)
-        scroll = max(0, min(ui.of(ScrollState).stderr_scroll + lines_up, len(lines) - 1))
+        scroll = max(0, min(ui.mode_state(ScrollState).stderr_scroll + lines_up, len(lines) - 1))
         self._set_scroll_state(stderr_scroll=scroll, stderr_until_us=lines[-1].at_us if scroll else 0)
 
     def _scroll_checker(self, lines_up: int) -> None:
-        for pane in self._dashboard.row_panes("checker"):
+        for pane in self._dashboard.visible_panes("checker"):
             hidden = len(checker.all_rows(self._store.view, pane.content_width)) - pane.content_height
             self._set_scroll_state(
-                checker_scroll=max(0, min(self._store.ui.of(ScrollState).checker_scroll - lines_up, hidden))
+                checker_scroll=max(0, min(self._store.ui.mode_state(ScrollState).checker_scroll - lines_up, hidden))
             )
 
     def _set_scroll_state(self, **fields: int) -> None:
-        self._store.dispatch(r.StateChanged(replace(self._store.ui.of(ScrollState), **fields)))
+        self._store.dispatch(r.StateChanged(replace(self._store.ui.mode_state(ScrollState), **fields)))
 
     def jump_to_newest(self) -> None:
         super().jump_to_newest()
@@ -109,8 +109,11 @@ class UserNodeController(LabController):
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Return `ui` with the STDERR pane scrolled to its end if the selected node or the filter has changed."""
-        if (before.of(LabState).selected_node, before.filter) != (ui.of(LabState).selected_node, ui.filter):
-            ui = ui.changed(ScrollState, stderr_scroll=0, stderr_until_us=0)
+        if (before.mode_state(LabState).selected_node, before.filter) != (
+            ui.mode_state(LabState).selected_node,
+            ui.filter,
+        ):
+            ui = ui.with_mode_fields(ScrollState, stderr_scroll=0, stderr_until_us=0)
         return super().reconcile(before, ui)
 
     # ---- clipboard, title and quit ----------------------------------------------------------------------------------
@@ -140,7 +143,7 @@ class UserNodeController(LabController):
 
     def quit_notice(self) -> QuitNotice:
         """Return the warning to confirm before quitting. Once the run has ended, it is empty and nothing is asked."""
-        if self._store.view.traffic.phase not in (RUNNING, FINISHING):
+        if self._store.view.traffic.phase not in (PHASE_RUNNING, PHASE_FINISHING):
             return QuitNotice()
         notice = super().quit_notice()
         return notice._replace(warning=f"{notice.warning} The final checks run first.") if notice.warning else notice

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from tui.modes.lab import keys as lab_keys
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -36,7 +36,7 @@ _FOOTER_GROUPS = (
     {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
+    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
 )
 
 

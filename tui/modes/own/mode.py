@@ -1,7 +1,7 @@
 """Registers the screens, panes and keys for user-supplied nodes.
 
-Each mode here extends a built-in mode and inherits its `name`. `Context.controller` looks up modes by name, so code
-that requests the built-in mode's controller gets the controller of the subclass.
+Each mode here extends a built-in mode and inherits its `name`. `Context.controller_for_class` looks up modes by name,
+so code that requests the built-in mode's controller gets the controller of the subclass.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cluster.commands.verbs.own import VERBS
+from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from tui.modes.own.timeline.controller import UserNodeTimelineController
 
 
-class OwnMode(LabMode):
+class UserNodeMode(LabMode):
     """The Live and Faults screens of a live or replayed lab of user-supplied nodes."""
 
     screens = {"live": "tui.modes.own.screens.live:UserNodeLiveScreen", "faults": LabMode.screens["faults"]}
@@ -55,10 +55,10 @@ class OwnMode(LabMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend
 
-        return ModeHelp(legend(ui), lists_commands=not ui.observer, commands=VERBS)
+        return ModeHelp(legend(ui), lists_commands=not ui.observer, commands=MESSAGE_NODE_VERBS)
 
 
-class OwnTimelineMode(DebuggerMode):
+class UserNodeTimelineMode(DebuggerMode):
     """The message timeline of user-supplied nodes.
 
     It shows the messages of `run`. If `run` is None, it shows those of the lab or recording that the dashboard is
@@ -92,4 +92,4 @@ class OwnTimelineMode(DebuggerMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import TIMELINE_LEGEND
 
-        return ModeHelp(TIMELINE_LEGEND, lists_commands=ui.has_lab and not ui.observer, commands=VERBS)
+        return ModeHelp(TIMELINE_LEGEND, lists_commands=ui.has_lab and not ui.observer, commands=MESSAGE_NODE_VERBS)

@@ -62,8 +62,8 @@ def describe_verdict(view: ClusterView) -> VerdictText:
     result = view.traffic.result
     if result is None:
         return VerdictText("", "no violation so far", "good")
-    if result.vacuous:
-        return VerdictText("VACUOUS", result.vacuous, "warn")
+    if result.vacuous_reason:
+        return VerdictText("VACUOUS", result.vacuous_reason, "warn")
     for check in view.checks.values():
         if check.state == "unknown":
             return VerdictText("UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn")

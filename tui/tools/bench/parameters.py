@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.commands.quantities import read_percent
+from cluster.commands.quantities import parse_percent
 
 LIST_ITEMS_MAX: Final = 20
 # Above this, gossip takes hundreds of rounds to deliver anything.
@@ -67,7 +67,7 @@ class LossRate(click.ParamType[float]):
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
         if isinstance(value, float):
             return value
-        rate = read_percent(f"{str(value).rstrip('% ')}%")
+        rate = parse_percent(f"{str(value).rstrip('% ')}%")
         if rate is None or rate > LOSS_MAX:
             self.fail(f"{value!r} is not a percentage from 0% to {LOSS_MAX:.0%}", param, ctx)
         return rate

@@ -26,7 +26,7 @@ from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
-from cluster.telemetry.traffic import RUNNING
+from cluster.telemetry.traffic import PHASE_RUNNING
 from tui.tools.bench.baselines.etcd import run_put_load
 from tui.tools.bench.baselines.interface import LoadResult
 
@@ -92,10 +92,10 @@ def compare(latency_rounds: Sequence[Round], throughput_rounds: Sequence[Round])
 
 def without_proxies(spec: LabSpec) -> LabSpec:
     """Return the same etcd lab with members that connect to each other directly."""
-    assert spec.own is not None, "a server file's lab has own options"
-    assert spec.own.servers is not None, "a server file's lab has servers"
-    file = replace(spec.own.servers, servers=tuple(map(_connect_directly, spec.own.servers.servers)))
-    return replace(spec, own=replace(spec.own, servers=file))
+    assert spec.user_nodes is not None, "a server file's lab has own options"
+    assert spec.user_nodes.servers is not None, "a server file's lab has servers"
+    file = replace(spec.user_nodes.servers, servers=tuple(map(_connect_directly, spec.user_nodes.servers.servers)))
+    return replace(spec, user_nodes=replace(spec.user_nodes, servers=file))
 
 
 def _connect_directly(server: Server) -> Server:
@@ -119,7 +119,7 @@ class _Lab:
         try:
             async for batch in self._session.events():
                 self._view = fold_all(self._view, batch)
-                if self._view.traffic.phase == RUNNING:
+                if self._view.traffic.phase == PHASE_RUNNING:
                     self.has_started.set()
         finally:
             self.has_started.set()

@@ -33,9 +33,9 @@ def simulate_failover_us(fault_type: str, timeout_range_ms: tuple[int, int], see
         Setup(
             seed=seed,
             nodes=node_count,
-            faults=(),
+            fault_kinds=(),
             schedule=schedule,
-            calm=True,
+            uniform_environment=True,
             clients=1,
             think_us=20 * MS,
             election_us=(least, most),

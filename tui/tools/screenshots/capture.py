@@ -66,7 +66,7 @@ async def capture_dashboard(
         dashboard_options=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged))),
     )
     if incidents is not None:
-        app.context.controller(IncidentsMode).runs.publish(incidents)
+        app.context.controller_for_class(IncidentsMode).runs.publish(incidents)
     if drill is not None:
         drill.on_change(drill.view)
     async with app.run_test(size=size) as pilot:

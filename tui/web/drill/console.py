@@ -85,7 +85,7 @@ class BrowserConsole:
         """Update the console from the shared state of the drill and the team, if that state has changed."""
         if self._synced_revision != self._shared.revision:
             self._synced_revision = self._shared.revision
-            self.store.publish(self._shared.team_view(self.member))
+            self.store.set_mode_view(self._shared.team_view(self.member))
             self._handle.refresh()
 
     def leave_waiting_room(self) -> None:
@@ -96,12 +96,12 @@ class BrowserConsole:
     @property
     def watched(self) -> str:
         """The name of the responder whose screen an instructor is watching on this console, or ""."""
-        state = self.store.ui.of(TeamState)
+        state = self.store.ui.mode_state(TeamState)
         return state.watched if state.overlay == "watch" and self.member.role == Role.INSTRUCTOR else ""
 
     @property
     def _view(self) -> TeamView:
-        return replace(self.store.get(TeamView), drill=self._handle.view)
+        return replace(self.store.mode_view(TeamView), drill=self._handle.view)
 
     # ---- rendering --------------------------------------------------------------------------------------------------
 
@@ -143,8 +143,8 @@ class BrowserConsole:
         ui = self.store.ui
         if ui.prompt is None and line == self.size[1] - 1:
             if name := action_at(self.modes, ui, self.size[0], column):
-                self._keyboard.do(name)
-        elif ui.prompt is None and not ui.of(TeamState).overlay and not ui.of(DrillState).dialog:
+                self._keyboard.run_action(name)
+        elif ui.prompt is None and not ui.mode_state(TeamState).overlay and not ui.mode_state(DrillState).dialog:
             panes = list_focusable_panes(ui)
             if (name := self._find_pane_at(column, line)) in panes:
                 self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(name) + 1))
@@ -154,7 +154,7 @@ class BrowserConsole:
         """Scroll the focused pane up by `lines`, or down if it is negative."""
         self._begin_input()
         if self.store.ui.prompt is None:
-            self._keyboard.scroll(lines)
+            self._keyboard.scroll_up(lines)
         self._end_input()
 
     def _begin_input(self) -> None:
@@ -164,9 +164,9 @@ class BrowserConsole:
 
     def _end_input(self) -> None:
         """Finish an input event: limit the scroll offset of the open overlay, and request a redraw."""
-        state = self.store.ui.of(TeamState)
+        state = self.store.ui.mode_state(TeamState)
         # If the offset passed the end of the text, scrolling back would have no effect at first.
-        for box in self.row_panes(state.overlay) if state.top and state.overlay != "watch" else ():
+        for box in self.visible_panes(state.overlay) if state.top and state.overlay != "watch" else ():
             top_max = max(
                 0, len(self.screen.render_overlay(self._view, self.store.ui, box.content_width)) - box.content_height
             )
@@ -234,7 +234,7 @@ class BrowserConsole:
     def focused_pane(self) -> str:
         return find_focused_pane(self.store.ui)
 
-    def row_panes(self, name: str) -> list[PaneBox]:
+    def visible_panes(self, name: str) -> list[PaneBox]:
         """Return the layout boxes of the pane `name`, or [] if it is not on the screen."""
         bands = self.screen.arrange(self._view, self.store.ui, self.size)
         return [box for band in bands for box in band if box.name == name]

@@ -86,13 +86,13 @@ class TeamController(DrillController):
 
     @property
     def _state(self) -> TeamState:
-        return self._store.ui.of(TeamState)
+        return self._store.ui.mode_state(TeamState)
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         if action.name != "watch-responder":
-            super().do(action, key)
+            super().run_action(action, key)
             return
-        responders = self._store.get(TeamView).responders
+        responders = self._store.mode_view(TeamView).responders
         number = int(key or 1)
         if number > len(responders):
             self._dashboard.show_toast(f"there is no responder {number}; press 1 to {len(responders)}", bad=True)
@@ -102,12 +102,12 @@ class TeamController(DrillController):
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Return `ui` made consistent with the drill, such as whether it is paused. `before` is the previous state."""
         ui = super().reconcile(before, ui)
-        has_started = self._store.get(TeamView).has_started
-        state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_paused)
+        has_started = self._store.mode_view(TeamView).has_started
+        state = replace(ui.mode_state(TeamState), has_started=has_started, is_paused=self._console.view.is_paused)
         # The debrief (the results after the drill) has just opened, so close any open overlay.
         if before.screen == CONSOLE_SCREEN and ui.screen != CONSOLE_SCREEN:
             state = replace(state, overlay="", previous_overlay="", top=0)
-        return ui.updated(state)
+        return ui.with_mode_state(state)
 
     # ---- overlays ---------------------------------------------------------------------------------------------------
 
@@ -142,13 +142,13 @@ class TeamController(DrillController):
             return True
         return super().dismiss_dialog()
 
-    def move(self, by: int) -> None:
+    def move_selection(self, by: int) -> None:
         """Scroll the open overlay, or move the selection if no overlay is open."""
         if self._state.overlay:
             # `BrowserConsole` keeps the offset from passing the end of the overlay's text.
             self._store.dispatch(r.StateChanged(replace(self._state, top=max(0, self._state.top + by))))
         else:
-            super().move(by)
+            super().move_selection(by)
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 

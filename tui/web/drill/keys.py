@@ -119,23 +119,23 @@ ACTIONS = (
 
 def scopes(ui: UiState) -> frozenset[str]:
     """Return the scopes whose actions are active, which depends on the open overlay, such as the help."""
-    state = ui.of(TeamState)
+    state = ui.mode_state(TeamState)
     if state.overlay == "guide" and not state.has_started:
         return frozenset({"global", "rows", "waiting"})
     if state.overlay in ("guide", "help", "team"):
         return frozenset({"rows", "page"})
     if state.overlay:
         return frozenset({"global", "rows", "team", "instructor"})
-    if ui.of(DrillState).dialog:
+    if ui.mode_state(DrillState).dialog:
         return drill_keys.scopes(ui)
     return drill_keys.scopes(ui) | ({"team", "instructor"} if ui.screen == CONSOLE_SCREEN else {"team"})
 
 
 def footer(ui: UiState) -> Footer:
-    state = ui.of(TeamState)
+    state = ui.mode_state(TeamState)
     drill = drill_keys.footer(ui)
     *drill_groups, general = drill.groups
-    hidden = {*ui.of(DrillState).disabled_actions}
+    hidden = {*ui.mode_state(DrillState).disabled_actions}
     hidden |= {"overview": {"show-overview"}, "": {"show-console", "add-note"}}.get(state.overlay, set())
     labels = {**drill.labels, "toggle-pause": ("Resume" if state.is_paused else "Pause",)}
     groups = ({"start-drill": 0, "close-page": 0}, _INSTRUCTOR_KEYS, *drill_groups, {"team-page": 2, **general})

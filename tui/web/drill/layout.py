@@ -49,7 +49,7 @@ Band = tuple[PaneBox, ...]
 
 def list_focusable_panes(ui: UiState) -> tuple[str, ...]:
     """Return the panes of the console or the debrief in tab order. An open dialog is the only focusable pane."""
-    if ui.of(DrillState).dialog:
+    if ui.mode_state(DrillState).dialog:
         return (DIALOG_PANE,)
     return CONSOLE_PANES if ui.screen == CONSOLE_SCREEN else DEBRIEF_PANES
 
@@ -67,7 +67,7 @@ def is_small(size: tuple[int, int]) -> bool:
 def arrange(view: TeamView, ui: UiState, size: tuple[int, int], height: int) -> list[Band]:
     """Return the bands of the body, from top to bottom. `size` is that of the screen, and `height` that of its body."""
     width = size[0]
-    overlay = ui.of(TeamState).overlay
+    overlay = ui.mode_state(TeamState).overlay
     if overlay == "overview":
         return _arrange_overview(view, size, height)
     if overlay:
@@ -91,7 +91,7 @@ def _arrange_console(view: DrillView, ui: UiState, size: tuple[int, int], height
     else:
         top = _band(width, ALERTS_HEIGHT + count_extra_alert_lines(view), {"alerts": 7, "changes": 5})
         middle = {"batch_metrics": 7, "processes": 5}
-    has_dialog = bool(ui.of(DrillState).dialog)
+    has_dialog = bool(ui.mode_state(DrillState).dialog)
     middle_height, log_height = _divide(height - top[0].height, (5, 2) if has_dialog else (1, 1))
     return [
         top,

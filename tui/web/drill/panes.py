@@ -99,7 +99,7 @@ def render_next_step(view: TeamView, ui: UiState, width: int, height: int) -> li
 
 def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
     drill = view.drill
-    overlay = ui.of(TeamState).overlay
+    overlay = ui.mode_state(TeamState).overlay
     if not view.has_started:
         return _describe_waiting(view), "accent"
     if overlay == "guide":
@@ -113,7 +113,7 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
         return f"The drill ended early: {drill.failure}.", "warn"
     if view.member.is_responder or drill.is_rerunning_unmitigated:
         return console_narrator.suggest_next_step(drill, ui)
-    if ui.of(DrillState).dialog:
+    if ui.mode_state(DrillState).dialog:
         return "Scroll with ↑ ↓. Press esc to go back.", "text"
     if overlay == "overview" and drill.is_paused:
         return (

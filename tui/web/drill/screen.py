@@ -92,7 +92,7 @@ class Screen:
             rows = _pad(prompt_rows(ui.prompt, width, height), height)
         else:
             rows = _pad(self.painter.rows("narrator", view, ui, width, height - 1), height - 1)
-            rows.append(() if ui.of(TeamState).overlay else self._render_bar("drill_status", view, ui, width))
+            rows.append(() if ui.mode_state(TeamState).overlay else self._render_bar("drill_status", view, ui, width))
             if toast:
                 lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=height)
                 rows[-len(lines) :] = lines
@@ -100,10 +100,12 @@ class Screen:
 
     def render_overlay(self, view: TeamView, ui: UiState, width: int) -> list[Row]:
         """Return all rows of the open overlay, including those that are scrolled out of view."""
-        state = ui.of(TeamState)
+        state = ui.mode_state(TeamState)
         if state.overlay != "help":
             return _OVERLAY_RENDERERS[state.overlay](view, width)
-        below = ui.updated(replace(state, overlay="" if state.previous_overlay == "guide" else state.previous_overlay))
+        below = ui.with_mode_state(
+            replace(state, overlay="" if state.previous_overlay == "guide" else state.previous_overlay)
+        )
         legend = self._modes.current(below).help(below).legend
         keys, _ = help_layout.key_rows(help_entries(self._modes, below), -1, {}, ui, "", width - 1)
         return [((" ", ""), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]
@@ -116,9 +118,9 @@ class Screen:
 
     def _render_framed_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
         """Return a pane's rows inside its border."""
-        state = ui.of(TeamState)
+        state = ui.mode_state(TeamState)
         is_focused = box.name == (state.overlay or find_focused_pane(ui))
-        title = DIALOG_TITLES[ui.of(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]
+        title = DIALOG_TITLES[ui.mode_state(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]
         head: Row = ((title, "title" if is_focused else "heading"),)
         if box.name == state.overlay:
             text = self.render_overlay(view, ui, box.content_width)
@@ -146,7 +148,7 @@ class Screen:
 def _pane_footer(name: str, ui: UiState, size: tuple[int, int]) -> Row:
     if name in _OPENING_KEYS:
         return (f"{_OPENING_KEYS[name]} ", "key"), ("open", "dim")
-    if ui.of(TeamState).overlay or len(list_focusable_panes(ui)) == 1:
+    if ui.mode_state(TeamState).overlay or len(list_focusable_panes(ui)) == 1:
         return ()
     if ui.zoom:
         return ("z ", "key"), ("all panes", "dim")

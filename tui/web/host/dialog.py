@@ -37,13 +37,13 @@ class LinksDialog(Overlay, PrivateScreen):
         self._link = link
         self._unconfirmed_key = ""
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Render the dialog's body: the link, followed by a hint."""
         rows = [*_link_rows(self._link, width), (), *self._hint_rows(width)]
         self.query_one(RowPane).styles.height = len(rows) + _BORDER_LINES
         return rows
 
-    def foot(self, below: int) -> Row:
+    def render_footer(self, below: int) -> Row:
         """Render the key hints in the bottom border. The body never scrolls, so there is no count of hidden rows."""
         keys = [("y", "copy"), ("r", "new link"), ("x", "revoke"), ("esc", "close")]
         spans = [span for key, label in keys for span in (("  ", ""), (f"{key} ", "key"), (label, "dim"))]
@@ -62,7 +62,7 @@ class LinksDialog(Overlay, PrivateScreen):
     def on_key(self, event: events.Key) -> None:
         is_confirmed = event.key == self._unconfirmed_key
         self._unconfirmed_key = ""
-        self.post_message(self.Turned())
+        self.post_message(self.RepaintRequested())
         event.stop()
         event.prevent_default()  # Textual would also call `Overlay.on_key`, which copies through a file
         if event.key in _CLOSING_KEYS:

@@ -46,13 +46,13 @@ class ShareController(Controller):
     def start(self) -> None:
         self._links.listen(self._refresh)
         self._refresh()
-        self.do(SHARE_ACTION)
+        self.run_action(SHARE_ACTION)
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         self._dashboard.open("share", self._link)
 
     def _refresh(self) -> None:
-        ui = self._store.ui.updated(ShareState(len(self._link.viewers)))
+        ui = self._store.ui.with_mode_state(ShareState(len(self._link.viewers)))
         self._store.set_ui_fields(records=ui.records)
         self._dashboard.request_frame()  # the dialog reads the link directly
 
@@ -76,4 +76,4 @@ class MirrorMode(Mode[ShareController]):
         return ShareController(context, self._links, self.link)
 
     def footer(self, ui: UiState) -> Footer:
-        return Footer(({"share": 1},), labels={"share": (count(ui.of(ShareState).viewers, "viewer"),)})
+        return Footer(({"share": 1},), labels={"share": (count(ui.mode_state(ShareState).viewers, "viewer"),)})

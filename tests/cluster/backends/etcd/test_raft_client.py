@@ -64,7 +64,9 @@ async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: R
     (leader,) = running.group.resolve("leader")
     others = [name for name in running.names if name != leader]
     cut = [(leader, other) for other in others] + [(other, leader) for other in others]
-    await running.group.apply((*(LinkFault(a, b, cut=True) for a, b in cut), LinkFault("w1", leader, cut=True)))
+    await running.group.apply_link_faults(
+        (*(LinkFault(a, b, cut=True) for a, b in cut), LinkFault("w1", leader, cut=True))
+    )
     await running.until(lambda: _leader(running) not in ("", leader))
     await kv.put("during", "x")
     alone = RaftKv(
@@ -76,14 +78,14 @@ async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: R
     with pytest.raises(Refused):
         await alone.get("during")
     await alone.close()
-    await running.group.apply(())
+    await running.group.apply_link_faults(())
     await running.group.wait_ready(leader)
 
 
 @pytest.mark.exhaustive
 async def test_slow_link_is_active_when_apply_returns(running: Running) -> None:
     pairs = [(a, b) for a in running.names for b in running.names if a != b]
-    await running.group.apply(tuple(LinkFault(a, b, delay_us=40_000, jitter_us=10_000) for a, b in pairs))
+    await running.group.apply_link_faults(tuple(LinkFault(a, b, delay_us=40_000, jitter_us=10_000) for a, b in pairs))
     confirmed = {process: fields["version"] for process, event, fields in running.traced if event == "raft.plan"}
     assert set(confirmed) == set(running.names)
     assert len(set(confirmed.values())) == 1
@@ -98,7 +100,7 @@ async def test_policy_can_be_changed_on_a_running_group(tmp_path: Path) -> None:
         alone = tuple(
             LinkFault(a, b, cut=True) for a in running.names for b in running.names if leader in (a, b) and a != b
         )
-        await running.group.apply(alone)
+        await running.group.apply_link_faults(alone)
         await running.until(lambda: _leader(running) not in ("", leader))
         assert running.roles(leader)[-1] == "leader"
         running.group.update_options({"policy": {"check_quorum": "on"}})

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cluster.backends.ringstore.rowfile import RowFile, read_rows
 from cluster.core.ringstore.cells import Cell, merge_rows
-from cluster.core.ringstore.ready import Hint, Persist
+from cluster.core.ringstore.effects import Hint, Persist
 
 CELLS = (Cell(1, "a"), Cell(2, "b"), Cell(2, "é"), Cell(2, None), Cell(1, ""))
 

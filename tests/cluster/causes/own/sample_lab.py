@@ -12,7 +12,7 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.traffic import DELIVERED, DROPPED, MessageRecord
+from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED, MessageRecord
 from cluster.telemetry.view import EMPTY
 
 NODES = ("n0", "n1", "n2")
@@ -26,9 +26,11 @@ class SampleLab:
         self.now_us = ZERO_US
         self.records = {}
         opened = e.LabOpened(ZERO_US, "run", 7, nodes, nodes, "", 2, 8.0, "akka", 1, 1, 1, 1, 0.0, "1", ())
-        self.events = [replace(opened, kind=traffic.OWN, workload="broadcast", program="./node", log_dir="/logs")]
+        self.events = [
+            replace(opened, kind=traffic.KIND_USER_NODES, workload="broadcast", program="./node", log_dir="/logs")
+        ]
         self.events += [e.ProcessChanged(self.tick(), node, "up", 4000, 1, "started") for node in nodes]
-        self.events.append(traffic.PhaseChanged(self.tick(), traffic.RUNNING))
+        self.events.append(traffic.PhaseChanged(self.tick(), traffic.PHASE_RUNNING))
 
     def tick(self, by_us=MS):
         self.now_us += by_us
@@ -49,7 +51,7 @@ class SampleLab:
         run.merge_until(self.now_us)
         return run
 
-    def send(self, sender, dest, body, state=DELIVERED, cause=0, **fields):
+    def send(self, sender, dest, body, state=MESSAGE_DELIVERED, cause=0, **fields):
         """Log a message, and return its ID."""
         number = len(self.records) + 1
         at_us = self.tick()
@@ -75,7 +77,7 @@ class SampleLab:
         self.add(e.FaultBegan(self.tick(), 1, "cut", "cut n0 | n1,n2", "", ("n0",), 0, "me"))
         pairs = [pair for peer in NODES[1:] for pair in (("n0", peer), (peer, "n0"))]
         links = tuple(LinkFault(source=source, target=target, cut=True) for source, target in pairs)
-        self.add(e.PlanChanged(self.now_us, FaultPlan(links=links), (("n1", "n2"), ("n0",))))
+        self.add(e.FaultPlanChanged(self.now_us, FaultPlan(links=links), (("n1", "n2"), ("n0",))))
 
     def elect(self, node, term):
         self.add(e.RoleReported(node, self.now_us, "leader", term, node, "sent append_entries to 2 nodes"))
@@ -89,9 +91,9 @@ def lost_broadcast():
     lab.partition()
     request = lab.send("c1", "n0", {"type": "broadcast", "message": 17, "msg_id": 18})
     lab.stderr("n0", "spreading 17")
-    lab.send("n0", "n1", {"type": "gossip", "values": [17]}, DROPPED, request, reason="partition", fault=1)
+    lab.send("n0", "n1", {"type": "gossip", "values": [17]}, MESSAGE_DROPPED, request, reason="partition", fault=1)
     lab.send("n0", "c1", {"type": "broadcast_ok", "in_reply_to": 18}, cause=request, cause_kind="request")
     lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
     lab.add(traffic.RunChecked(lab.tick(), witness=("n1 never read 17",)))
-    lab.add(traffic.PhaseChanged(lab.tick(), traffic.FINISHED))
+    lab.add(traffic.PhaseChanged(lab.tick(), traffic.PHASE_FINISHED))
     return lab

@@ -11,17 +11,24 @@ from msgspec.structs import replace
 from cluster.causes import claims
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import build_rows
-from cluster.causes.diagram_rows import FAN, FAULT, FOLD, LOSS, MESSAGE
+from cluster.causes.diagram_rows import BROADCAST, EXTERNAL_EVENT, FOLD, LOSS, MESSAGE
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e
-from cluster.telemetry.input_kinds import RECORD
-from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged, RunChecked
+from cluster.telemetry.input_kinds import TRACE_STARTED
+from cluster.telemetry.traffic import (
+    MESSAGE_DELIVERED,
+    MESSAGE_DROPPED,
+    MESSAGE_HELD,
+    TYPES_MAX,
+    MessagesLogged,
+    RunChecked,
+)
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 
 
 def ask(lab, line):
-    return ReadOnlyDebugger(lab.run(), lambda name, data: None).answer(line)
+    return ReadOnlyDebugger(lab.run(), lambda name, data: None).execute(line)
 
 
 def test_lost_message_is_traced_to_its_fault_and_to_the_client_request():
@@ -63,8 +70,8 @@ def test_witness_is_listed_only_for_the_violation_of_the_workload_check(checks):
     lab.add(RunChecked(lab.tick(), witness=("n1 never read 17",)))
     debugger = ReadOnlyDebugger(lab.run(), lambda name, data: None)
     for check in checks:
-        debugger.answer("to violation")
-        violated, *witness = (reason.claim for reason in debugger.answer("why violation").reasons)
+        debugger.execute("to violation")
+        violated, *witness = (reason.claim for reason in debugger.execute("why violation").reasons)
         assert violated.invariant == check
         assert [claim.observation for claim in witness] == ([] if check == "protocol" else ["n1 never read 17"])
 
@@ -80,7 +87,7 @@ def test_events_are_ordered_by_time_not_by_arrival():
     lab = lost_broadcast()
     lab.events[1:] = sorted(lab.events[1:], key=lambda event: isinstance(event, MessagesLogged))
     kinds = [row.kind for row in build_rows(lab.run().trace)]
-    assert kinds == [FAULT, MESSAGE, MESSAGE, FAULT, MESSAGE, LOSS, MESSAGE, FAULT]
+    assert kinds == [EXTERNAL_EVENT, MESSAGE, MESSAGE, EXTERNAL_EVENT, MESSAGE, LOSS, MESSAGE, EXTERNAL_EVENT]
 
 
 def test_copies_of_a_broadcast_share_a_row():
@@ -88,16 +95,16 @@ def test_copies_of_a_broadcast_share_a_row():
     for number, peer in enumerate(("n1", "n2")):
         lab.send("n0", peer, {"type": "request_vote", "term": 2, "msg_id": number})
     lab.events[-2:] = [MessagesLogged(lab.now_us, tuple(lab.records.values()))]
-    assert [(row.kind, row.messages) for row in build_rows(lab.run().trace)[1:]] == [(FAN, (1, 2))]
+    assert [(row.kind, row.messages) for row in build_rows(lab.run().trace)[1:]] == [(BROADCAST, (1, 2))]
 
 
 def test_frequent_type_is_folded_except_where_an_operator_intervened():
     lab = SampleLab()
     for _ in range(30):
         lab.send("n0", "n1", {"type": "heartbeat"})
-    released, dropped = (lab.send("n0", "n1", {"type": "heartbeat"}, HELD) for _ in range(2))
-    lab.change(released, DELIVERED)
-    lab.change(dropped, DROPPED, reason="manual")
+    released, dropped = (lab.send("n0", "n1", {"type": "heartbeat"}, MESSAGE_HELD) for _ in range(2))
+    lab.change(released, MESSAGE_DELIVERED)
+    lab.change(dropped, MESSAGE_DROPPED, reason="manual")
     lab.add(e.FreezeChanged(lab.tick(), frozen=True))
     stepped = [lab.send("n0", "n1", {"type": "heartbeat"}) for _ in range(3)]
     fold, *rest = build_rows(lab.run().trace)[-6:]
@@ -108,9 +115,9 @@ def test_frequent_type_is_folded_except_where_an_operator_intervened():
 def test_leadership_is_traced_through_an_edit_to_the_vote_request():
     lab = SampleLab()
     request = lab.send("n1", "n2", {"type": "request_vote"})
-    vote = lab.send("n2", "n1", {"type": "vote", "granted": False}, HELD, request)
-    lab.change(vote, HELD, body='{"type":"vote","granted":true}')
-    lab.change(vote, DELIVERED)
+    vote = lab.send("n2", "n1", {"type": "vote", "granted": False}, MESSAGE_HELD, request)
+    lab.change(vote, MESSAGE_HELD, body='{"type":"vote","granted":true}')
+    lab.change(vote, MESSAGE_DELIVERED)
     append = lab.send("n1", "n0", {"type": "append_entries"}, cause=vote)
     response = lab.send("n0", "n1", {"type": "ack"}, cause=append)
     lab.send("n1", "n2", {"type": "append_entries"}, cause=response)
@@ -123,8 +130,8 @@ def test_leadership_is_traced_through_an_edit_to_the_vote_request():
 
 def test_edited_body_is_not_attributed_to_the_sender():
     lab = SampleLab()
-    number = lab.send("n0", "n1", {"type": "vote", "term": 1}, HELD)
-    lab.change(number, HELD, body='{"type":"vote","term":9}')
+    number = lab.send("n0", "n1", {"type": "vote", "term": 1}, MESSAGE_HELD)
+    lab.change(number, MESSAGE_HELD, body='{"type":"vote","term":9}')
     pending, edit = (reason.claim for reason in ask(lab, f"why m{number}").reasons)
     assert (type(pending), edit.input.kind) == (claims.MessagePending, "edit")
 
@@ -161,7 +168,7 @@ def test_message_types_are_bounded_and_cannot_pose_as_trace_inputs():
 
 def test_trimmed_trace_keeps_an_old_held_message():
     lab = SampleLab()
-    held = lab.send("n0", "n2", {"type": "vote"}, HELD)
+    held = lab.send("n0", "n2", {"type": "vote"}, MESSAGE_HELD)
     for _ in range(100):
         lab.send("n0", "n1", {"type": "heartbeat"})
     run = ObservedRun(lab.events[0], over=False, steps_max=40)
@@ -190,14 +197,14 @@ def test_step_times_are_discarded_with_the_steps():
     run = run_partitioned_lab(1_000)
     assert run.steps_available == 2_004
     assert len(pickle.dumps(run.step_times)) < 1_000
-    assert all(run.at_us(turn.step) == turn.at_us for turn in run.trace.turns if turn.input_kind != RECORD)
+    assert all(run.at_us(turn.step) == turn.at_us for turn in run.trace.turns if turn.input_kind != TRACE_STARTED)
 
 
 def test_active_fault_keeps_its_time_and_a_discarded_step_shows_none():
     debugger = ReadOnlyDebugger(run_partitioned_lab(100), lambda name, data: None)
-    assert debugger.answer("to fault").text[0].startswith("step 4, 0.0050 s")
-    assert debugger.answer("to 9").text == ("step 9", "  this step was discarded: the trace begins at step 176")
-    assert debugger.answer("to 176").text[0] == "step 176, 0.0910 s"
+    assert debugger.execute("to fault").text[0].startswith("step 4, 0.0050 s")
+    assert debugger.execute("to 9").text == ("step 9", "  this step was discarded: the trace begins at step 176")
+    assert debugger.execute("to 176").text[0] == "step 176, 0.0910 s"
 
 
 @pytest.mark.parametrize("command", ["export mermaid -", "export shiviz -", "export chrome -", "why m6", "show stderr"])
@@ -207,8 +214,8 @@ def test_node_output_reaches_no_answer_with_control_characters(command):
     lab.events[-1] = MessagesLogged(lab.now_us, (replace(lab.records[number], body='"\x1b[2J\x9b"'),))
     lab.stderr("n0", "evil\x1b]0;title\x07")
     debugger = ReadOnlyDebugger(lab.run(), lambda name, data: None)
-    debugger.answer("to end")
-    text = "".join(debugger.answer(command).text)
+    debugger.execute("to end")
+    text = "".join(debugger.execute(command).text)
     assert "evil" in text
     assert text.isprintable()
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from cluster.check.formats import FORMATS, detect_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
-from cluster.telemetry.history_line import RESET, HistoryLine
+from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.examples import scaled_examples
 
 # One history in three formats: p1 writes 1, the nemesis acts, p2 swaps 1 for 2, p1's read times out,
@@ -214,7 +214,7 @@ def test_faultline_records_round_trip() -> None:
         HistoryLine(8, "invoke", "cas", "x", (None, "b"), 3, "n2"),
         HistoryLine(8, "fail", "cas", "x", (None, "b"), 4, "n2", "not swapped"),
         HistoryLine(9, "ok", "read", "x", (None,), 5, "n3"),
-        HistoryLine(-1, "info", RESET, "", (), 6, ""),
+        HistoryLine(-1, "info", RESET_OPERATION, "", (), 6, ""),
     ]
     entries = list(jsonl.entries_of_recording(lines))
     assert [facts(entry) for entry in entries] == [

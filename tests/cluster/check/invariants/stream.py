@@ -57,7 +57,7 @@ def state(
         proposals_waiting=0,
         disk_busy_us=disk_busy_us,
         fsync_us=100,
-        beliefs=(),
+        peer_statuses=(),
         gossip_rounds=0,
         membership_digest=0,
         sent=0,

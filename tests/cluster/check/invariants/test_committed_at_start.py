@@ -40,7 +40,7 @@ def test_entries_lost_by_a_majority_are_reported_once_all_nodes_are_ready() -> N
 
 
 def test_entries_lost_by_all_logs_are_detected_from_the_previous_lab() -> None:
-    opened = msgspec.structs.replace(lab("n1", "n2", "n3"), committed=90, committed_term=2)
+    opened = msgspec.structs.replace(lab("n1", "n2", "n3"), previous_commit_index=90, previous_commit_term=2)
     told = "entries 71 to 90 are committed according to the previous lab, but missing from a majority of logs: "
     cut = [ready(node, (70, 2), (69, 2)) for node in ("n1", "n2", "n3")]
     assert said(opened, *cut) == [told + ", ".join(f"{node}'s log ends at 70" for node in ("n1", "n2", "n3"))]
@@ -127,6 +127,6 @@ def test_simultaneous_crash_loses_no_committed_entry(seed: int) -> None:
     assert len(starts) == 5
     assert said(lab(*world.hosts), *starts) == []
     # Control case: the loss is reported if all but one of the same disks are wiped.
-    knower = max(starts, key=lambda event: event.committed)
+    knower = max(starts, key=lambda event: event.commit_index)
     emptied = [knower, *(ready(event.node, (0, 0)) for event in starts if event is not knower)]
-    assert len(said(lab(*world.hosts), *emptied)) == (knower.committed > 0)
+    assert len(said(lab(*world.hosts), *emptied)) == (knower.commit_index > 0)

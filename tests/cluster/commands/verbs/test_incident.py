@@ -6,9 +6,9 @@ import pytest
 
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
-from cluster.commands.model import Arm, DropResponse, HoldResponse, IncidentCommand, Type
+from cluster.commands.model import ArmFailpoint, DropResponse, HoldResponse, IncidentCommand, TypeInEditor
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import RUN_VERBS
+from cluster.commands.verbs import INCIDENT_VERBS
 from cluster.core.errors import UsageError
 
 RUN = incident_dialect(
@@ -36,27 +36,27 @@ RUN = incident_dialect(
         ),
         (
             "arm pay.before_charge@w1 pause 2s",
-            Arm("pay.before_charge", "w1", "pause", 2_000_000),
+            ArmFailpoint("pay.before_charge", "w1", "pause", 2_000_000),
             "When w1 next reaches pay.before_charge, it pauses there (SIGSTOP) for 2s.",
         ),
         (
             "arm txn.all_votes_yes@c1 crash",
-            Arm("txn.all_votes_yes", "c1", "crash"),
+            ArmFailpoint("txn.all_votes_yes", "c1", "crash"),
             "When c1 next reaches txn.all_votes_yes, it crashes there (SIGKILL) and stays down.",
         ),
         (
             "arm txn.all_votes_yes@c1 term 8s",
-            Arm("txn.all_votes_yes", "c1", "term", 8_000_000),
+            ArmFailpoint("txn.all_votes_yes", "c1", "term", 8_000_000),
             "When c1 next reaches txn.all_votes_yes, it is terminated there (SIGTERM) and restarts after 8s.",
         ),
         (
             "arm pay.before_charge@w1 delay 80ms",
-            Arm("pay.before_charge", "w1", "delay", 80_000),
+            ArmFailpoint("pay.before_charge", "w1", "delay", 80_000),
             "When w1 next reaches pay.before_charge, it is delayed there by 80ms; its other tasks keep running.",
         ),
         (
             "type Alice  hello | there, > bob",
-            Type("alice", "hello | there, > bob"),
+            TypeInEditor("alice", "hello | there, > bob"),
             "alice inserts 'hello | there, > bob' as user input.",
         ),
     ],
@@ -122,7 +122,7 @@ def test_error_is_one_line_with_a_column(text: str, reason: str) -> None:
     assert "\n" not in str(refused.value)
 
 
-@pytest.mark.parametrize("verb", RUN_VERBS, ids=lambda verb: verb.verb)
+@pytest.mark.parametrize("verb", INCIDENT_VERBS, ids=lambda verb: verb.verb)
 def test_lab_rejects_incident_verbs_with_a_hint(verb: Verb) -> None:
     assert verb.help.endswith(".")
     assert parse(verb.example, RUN)

@@ -54,8 +54,8 @@ def test_every_node_reports_a_rumour_once_with_its_sender() -> None:
     for name in world.names:
         (heard,) = world.learned[name]
         assert (heard.key, heard.origin, heard.version, heard.text) == ("rumour/1", "n5", 1, "hello")
-        assert (heard.teller == name) == (name == "n5")
-        assert name == "n5" or world.learned[heard.teller], "each sender already knew the rumour"
+        assert (heard.sender == name) == (name == "n5")
+        assert name == "n5" or world.learned[heard.sender], "each sender already knew the rumour"
 
 
 def test_other_keys_are_not_rumours() -> None:

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from cluster.check.linearizability import check
+from cluster.check.live_checker import check
 from cluster.check.violation import OK, VIOLATED
 from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Put, Reply, SessionOpened, encode_write
 from cluster.core.kv.retries import NumberedWrite, RetrySession

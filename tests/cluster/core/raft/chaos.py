@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.core.errors import InvariantViolation
 from cluster.core.policy import RaftPolicy
-from cluster.core.raft.ready import ChangeMembership, Froze, Propose, ReadIndex, TransferLeadership
+from cluster.core.raft.ready import ChangeMembership, ProcessResumed, Propose, ReadIndex, TransferLeadership
 from cluster.core.types import MS, SECOND, NodeId, Role
 from tests.cluster.core.raft.monitors import (
     AckedWritesSurvive,
@@ -214,7 +214,7 @@ class Chaos:
         if node := self._node():
             gap_us = self.rng.randrange(600) * MS
             self.world.now += gap_us
-            self.world.step(node, Froze(gap_us))
+            self.world.step(node, ProcessResumed(gap_us))
 
     def transfer(self) -> None:
         if node := self._leader():
@@ -237,7 +237,7 @@ class Chaos:
                 (
                     ChangeMembership(add=one),
                     ChangeMembership(remove=one),
-                    ChangeMembership(learn=one),
+                    ChangeMembership(add_learners=one),
                     ChangeMembership(add=wanted, remove=rest),
                 )
             )

@@ -77,12 +77,12 @@ class StateMachineSafety(Watcher):
         self._from_snapshot(node, world.members[node].disk.snapshot)
 
     def stepped(self, world: World, node: NodeId, ready: Ready) -> None:
-        if ready.snapshot is not None:
-            if ready.snapshot.index < self.next[node]:
+        if ready.snapshot_to_restore is not None:
+            if ready.snapshot_to_restore.index < self.next[node]:
                 raise Violation(
-                    "a snapshot takes nobody back", f"{node} is at {self.next[node]}, gets {ready.snapshot}"
+                    "a snapshot takes nobody back", f"{node} is at {self.next[node]}, gets {ready.snapshot_to_restore}"
                 )
-            self._from_snapshot(node, ready.snapshot)
+            self._from_snapshot(node, ready.snapshot_to_restore)
         for index, entry in enumerate(ready.committed, ready.committed_first):
             if index != self.next[node]:
                 raise Violation("applied in order", f"{node} applies {index}, expected {self.next[node]}")

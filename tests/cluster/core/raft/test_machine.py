@@ -154,12 +154,12 @@ def test_deadline_is_heartbeat_for_leader_and_election_timeout_for_follower() ->
     assert machine.deadline() == 0  # it has not heard the time yet
     step(machine, Tick(), 1_000 * MS)
     assert 1_150 * MS <= machine.deadline() < 1_300 * MS
-    assert machine.election_in_us(1_100 * MS) == machine.deadline() - 1_100 * MS
+    assert machine.time_until_election_us(1_100 * MS) == machine.deadline() - 1_100 * MS
     lead = leader()
     before = lead.deadline()
     assert [to for ready in step(lead, Tick(), before) for to, _ in ready.sends] == ["n2", "n3"]
     assert lead.deadline() == before + RaftPolicy().heartbeat_us
-    assert lead.election_in_us(before) == -1
+    assert lead.time_until_election_us(before) == -1
 
 
 def test_a_tick_before_the_deadline_does_nothing() -> None:

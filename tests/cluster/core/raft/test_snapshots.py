@@ -110,14 +110,14 @@ def test_chunk_of_another_snapshot_restarts_the_transfer() -> None:
     assert machine.step(install(5, b"aa", offset=2, total=4), 0).sends == [("n2", InstallSnapshotResponse(1, 5, 0, 1))]
     machine.step(install(5, b"aa", total=4), 0)
     ready = machine.step(install(5, b"cc", offset=2, total=4), 0)
-    assert ready.snapshot == Snapshot(5, 1, GROUP, b"aacc")
+    assert ready.snapshot_to_restore == Snapshot(5, 1, GROUP, b"aacc")
 
 
 def test_new_leader_restarts_the_transfer_and_old_leader_is_rejected() -> None:
     machine = follower()
     machine.step(install(5, b"aa", total=4), 0)
     ready = machine.step(install(5, b"cc", offset=2, total=4, term=2), 0)
-    assert ready.snapshot is None
+    assert ready.snapshot_to_restore is None
     ready = machine.step(Persisted(ready.persist.token if ready.persist else 0), 0)
     assert ready.sends == [("n2", InstallSnapshotResponse(2, 5, 0, 1))]
     assert machine.step(install(5, b"cc", offset=2, total=4, term=1), 0).sends == [

@@ -37,7 +37,7 @@ from cluster.core.policy import RaftPolicy
 from cluster.core.raft.messages import Entry, EntryKind
 from cluster.core.raft.ready import (
     ChangeMembership,
-    Froze,
+    ProcessResumed,
     Propose,
     RaftInput,
     ReadIndex,
@@ -291,4 +291,4 @@ COMMANDS: dict[str, Callable[[Script, list[str]], None]] = {
 def freeze(world: World, node: NodeId, gap_us: Micros) -> None:
     """Advance time by `gap_us` with the node paused, then report the pause to it."""
     world.now += gap_us
-    world.step(node, Froze(gap_us))
+    world.step(node, ProcessResumed(gap_us))

@@ -49,17 +49,17 @@ class Disk:
         """Make the oldest pending write durable, and return its token."""
         write = self.waiting.popleft()
         if write.snapshot is not None:
-            self._store(write.snapshot, write.installed)
+            self._store(write.snapshot, write.is_leader_snapshot)
         if write.truncate_from is not None:
             del self.entries[write.truncate_from - 1 - self.base[0] :]
         if write.entries:
             assert write.first_index == self.last_index + 1, "the log has a gap"
             self.entries.extend(write.entries)
-        if write.snapshot is not None and not write.installed:
+        if write.snapshot is not None and not write.is_leader_snapshot:
             self._cut(write.keep_from)
-        if write.hard is not None:
-            assert write.hard.term >= self.hard.term, "the durable term fell"
-            self.hard = write.hard
+        if write.hard_state is not None:
+            assert write.hard_state.term >= self.hard.term, "the durable term fell"
+            self.hard = write.hard_state
         return write.token
 
     @property
@@ -175,8 +175,8 @@ class World:
             member.disk.waiting.append(ready.persist)
         for target, message in ready.sends:
             self._send(node, target, message)
-        if ready.snapshot is not None:
-            member.state = ready.snapshot.data
+        if ready.snapshot_to_restore is not None:
+            member.state = ready.snapshot_to_restore.data
         commands = (entry.data for entry in ready.committed if entry.kind == EntryKind.COMMAND)
         member.state += b"".join(data + b" " for data in commands)
         member.applied.extend(enumerate(ready.committed, ready.committed_first))

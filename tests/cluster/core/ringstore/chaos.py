@@ -78,7 +78,7 @@ class Client:
             if reply is not None and reply.outcome == "ok":
                 self.chaos.acked(write.key, Cell(reply.stamp, write.values["v"]))
             elif tries > 1:
-                again = msgspec.structs.replace(write, stamp=self.stamp()) if self.chaos.restamp else write
+                again = msgspec.structs.replace(write, timestamp=self.stamp()) if self.chaos.restamp else write
                 self.chaos.world.at(self.chaos.world.now + 50 * MS, self.write, again, tries - 1)
                 return
             self.pause()

@@ -9,7 +9,7 @@ from cluster.core.ringstore import machine
 from cluster.core.ringstore.messages import Applied, Fetch, Mutate
 from cluster.core.ringstore.placement import Placement, Replicas
 from cluster.core.ringstore.read_coordinator import ReadCoordinator, build_fetch_response
-from cluster.core.ringstore.ring import Member, MemberStatus
+from cluster.core.ringstore.ring import MemberStatus, RingEntry
 from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.ringstore.topology import Topology
 
@@ -43,7 +43,7 @@ def forgets_whose_place_it_takes(patch: pytest.MonkeyPatch) -> None:
     """Stop writing to the displaced replica as soon as the rejoined node serves reads."""
     count = Topology._announce_filled
 
-    def at_once(self: Topology, filled: Member) -> None:
+    def at_once(self: Topology, filled: RingEntry) -> None:
         count(self, filled)
         self._become_normal(filled)
 
@@ -74,13 +74,13 @@ def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
     """A removed member keeps what it had, and sends it to the owners."""
     fill = Topology._stream_pending_ranges
 
-    def come_back(self: Topology, left: Member) -> None:
+    def come_back(self: Topology, left: RingEntry) -> None:
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
         self._on_wipe()
         self._state.update_ring(((self._state.node, joining),))
         self._state.persist(lambda: self._announce_joining(joining))
 
-    def merge(self: Topology, joining: Member) -> None:
+    def merge(self: Topology, joining: RingEntry) -> None:
         state = self._state
         for key in state.rows.keys():  # noqa: SIM118 - no dictionary
             for owner in state.placement.of(key).natural:

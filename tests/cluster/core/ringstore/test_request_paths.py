@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from cluster.core.policy import Policy, RingstorePolicy
+from cluster.core.ringstore.effects import Persist
 from cluster.core.ringstore.messages import Read, Reply, Write
-from cluster.core.ringstore.ready import Persist
 from tests.cluster.core.ringstore.world import World, members
 
 QUICK = RingstorePolicy(write_timeout_us=300_000, repair_every_us=0, hint_every_us=1_000_000)

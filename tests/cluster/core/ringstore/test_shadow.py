@@ -5,19 +5,21 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.policy import Policy, RingstorePolicy
+from cluster.core.ringstore.effects import SeedsDiscovered
 from cluster.core.ringstore.messages import Read, Write
-from cluster.core.ringstore.ready import SeedsDiscovered
-from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from tests.cluster.core.ringstore.world import World
 
 NAMES = [f"n{i}" for i in range(1, 10)]
 KEYS = [f"k{i}" for i in range(30)]
 
 
-def racks() -> dict[str, Member]:
+def racks() -> dict[str, RingEntry]:
     """Assign three consecutive nodes to each rack. Racks alternate on the ring."""
     tokens = even_tokens([name for turn in range(3) for name in NAMES[turn::3]])
-    return {name: Member(1, MemberStatus.NORMAL, "dc1", f"r{i // 3 + 1}", tokens[name]) for i, name in enumerate(NAMES)}
+    return {
+        name: RingEntry(1, MemberStatus.NORMAL, "dc1", f"r{i // 3 + 1}", tokens[name]) for i, name in enumerate(NAMES)
+    }
 
 
 def stopped(*seeds: str, **policy) -> World:

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 
 from cluster.core.policy import DetectPolicy, Policy, RingstorePolicy
+from cluster.core.ringstore.effects import RingUpdate, StoreInput, SuspicionsChanged, Tick, Trace
 from cluster.core.ringstore.machine import RingStore
 from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
-from cluster.core.ringstore.ready import RingUpdate, StoreInput, SuspicionsChanged, Tick, Trace
 from cluster.core.ringstore.ring import MemberStatus
 from cluster.core.types import MS
 from cluster.sim.rng import SeededRng

@@ -12,10 +12,9 @@ from typing import Any
 
 from cluster.core.effects import FromGossip, SendGossip
 from cluster.core.policy import Policy
-from cluster.core.raft.ready import Froze
+from cluster.core.raft.ready import ProcessResumed
 from cluster.core.ringstore.cells import merge_rows
-from cluster.core.ringstore.messages import Reply, Request
-from cluster.core.ringstore.ready import (
+from cluster.core.ringstore.effects import (
     Hint,
     MessageReceived,
     Persist,
@@ -27,7 +26,8 @@ from cluster.core.ringstore.ready import (
     Tick,
     Trace,
 )
-from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.ringstore.messages import Reply, Request
+from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from cluster.core.ringstore_node import RingStoreNode
 from cluster.core.types import MS, SECOND, NodeId
 from cluster.sim.rng import SeededRng
@@ -36,12 +36,13 @@ from cluster.sim.rng import SeededRng
 WALL_0 = 1_700_000_000 * SECOND
 
 
-def members(nodes: int = 3, dcs: int = 1, tokens: int = 1) -> dict[NodeId, Member]:
+def members(nodes: int = 3, dcs: int = 1, tokens: int = 1) -> dict[NodeId, RingEntry]:
     """`n1`, `n2`, … dealt to `dc1`, `dc2`, … in turn, each in a rack of its own."""
     names = [f"n{i}" for i in range(1, nodes + 1)]
     dealt = even_tokens(names, tokens)
     return {
-        name: Member(1, MemberStatus.NORMAL, f"dc{i % dcs + 1}", f"r{i}", dealt[name]) for i, name in enumerate(names)
+        name: RingEntry(1, MemberStatus.NORMAL, f"dc{i % dcs + 1}", f"r{i}", dealt[name])
+        for i, name in enumerate(names)
     }
 
 
@@ -52,7 +53,7 @@ class Disk:
         self.rows: dict[str, Any] = {}
         self.hints: dict[int, Hint] = {}
         self.lives = 0
-        self.ring: dict[NodeId, Member] = {}
+        self.ring: dict[NodeId, RingEntry] = {}
 
     def write(self, work: Persist) -> None:
         if work.wipe:
@@ -107,7 +108,7 @@ class Process:
         gap, self.paused_at, mail = self.world.now - self.paused_at, None, self.mail
         self.mail = []
         if gap > self.world.policy.freeze_gap_us:
-            self.take(Froze(gap))
+            self.take(ProcessResumed(gap))
         datagrams = [input for _, input in mail if isinstance(input, FromGossip)]
         for life, input in mail:
             if not isinstance(input, FromGossip):
@@ -153,7 +154,7 @@ class Process:
     def finished(self, life: int, work: Persist) -> None:
         if life == self.disk.lives and self.node is not None:
             self.disk.write(work)
-            self.post(life, Persisted(work.token))
+            self.post(life, Persisted(work.write_id))
 
     def arm(self) -> None:
         if self.node is None:
@@ -169,7 +170,7 @@ class Process:
 class World:
     """The cluster. Only `run_ms` and `call` advance time; other methods act immediately."""
 
-    def __init__(self, seed: int, policy: Policy, ring: Mapping[NodeId, Member] | None = None) -> None:
+    def __init__(self, seed: int, policy: Policy, ring: Mapping[NodeId, RingEntry] | None = None) -> None:
         self.seed, self.policy, self.ring = seed, policy, dict(ring or members())
         self.now = 0
         self.rng = SeededRng(seed, "world")

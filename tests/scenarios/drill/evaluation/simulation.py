@@ -51,7 +51,7 @@ class SimulatedTrainee(Trainee):
             build_lab_rubric(plan.seed, plan.level) if self.is_lab else build_rubric(spec, plan.level, effects)
         )
         self._unmitigated = effects.unmitigated if effects else _LAB_UNMITIGATED
-        self._measurements = effects.single_settings if effects else ()
+        self._measurements = effects.single_change_runs if effects else ()
         self._interval_s = LEVELS[plan.level].batch_interval_s
         self._page_s = self._began_s(next(batch for batch in plan.batches if batch.affected)) + PAGE_AFTER_S
         self._now_s = self._page_s
@@ -161,7 +161,7 @@ class SimulatedTrainee(Trainee):
         in_force = set(self._changes(at_s) if self.is_lab else map("=".join, settings.items()))
         if any(in_force.issuperset(fix) for fix in self._rubric.fixes):
             return _CLEAN
-        candidates = [self._unmitigated, *(one for one in self._measurements if in_force.issuperset(one.settings))]
+        candidates = [self._unmitigated, *(one for one in self._measurements if in_force.issuperset(one.changes))]
         return min(candidates, key=lambda one: max(one.violations / self._unmitigated.violations, 1 - one.served))
 
     def _truth(self) -> GroundTruth:

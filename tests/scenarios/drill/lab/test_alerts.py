@@ -15,14 +15,14 @@ NODES = ("n1", "n2", "n3", "n4", "n5")
 LAB = fold_all(EMPTY, [opened(nodes=NODES), *up(*NODES), role("n1", "leader", 1, 2)])
 
 
-def believed(node: NodeId, alive: bool) -> e.Belief:
-    return e.Belief(node, 10, alive, 1, 1, 1, 0)
+def believed(node: NodeId, alive: bool) -> e.PeerStatus:
+    return e.PeerStatus(node, 10, alive, 1, 1, 1, 0)
 
 
 def looked(
     alarms: LabAlertMonitor, view: ClusterView, at_us: Micros, *events: e.Event
 ) -> tuple[ClusterView, list[LabAlert]]:
-    view = fold_all(view, [*events, e.Heartbeat(at_us, 0)])
+    view = fold_all(view, [*events, e.SupervisorTick(at_us, 0)])
     return view, alarms.evaluate(view)
 
 
@@ -89,7 +89,7 @@ def test_suspicion_by_a_single_node_is_not_enough(suspicious: int, raised: bool)
     def second(number: int) -> list[e.Event]:
         others = [node for node in NODES if node != "n3"]
         return [
-            state(node, number * SECOND, beliefs=(believed("n3", alive=i >= suspicious),))
+            state(node, number * SECOND, peer_statuses=(believed("n3", alive=i >= suspicious),))
             for i, node in enumerate(others)
         ]
 
@@ -109,5 +109,5 @@ def test_follower_that_acks_nothing_is_lagging() -> None:
 
 
 def test_stale_node_state_is_ignored() -> None:
-    told = [state(node, SECOND, beliefs=(believed("n3", alive=False),)) for node in ("n1", "n2")]
+    told = [state(node, SECOND, peer_statuses=(believed("n3", alive=False),)) for node in ("n1", "n2")]
     assert through(told, [], [], [], [])[-1] == ""

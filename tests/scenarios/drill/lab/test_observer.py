@@ -41,7 +41,13 @@ def test_suspicion_reads_the_same_whether_it_is_right_or_wrong():
     alive = healthy()
     dead = fold_all(alive, [change(alive, "down")])
     suspicion = SuspicionChanged(
-        node="n1", at_us=alive.now_us, subject="n2", detector="phi", convicted=True, phi_tenths=81, silence_us=500_000
+        node="n1",
+        at_us=alive.now_us,
+        subject="n2",
+        detector="phi",
+        is_suspected=True,
+        phi_tenths=81,
+        silence_us=500_000,
     )
     assert fold_all(alive, [suspicion]).log[-1].text != fold_all(dead, [suspicion]).log[-1].text
     assert observed(alive, [suspicion]) == observed(dead, [suspicion]) != []

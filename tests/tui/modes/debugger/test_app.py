@@ -37,10 +37,10 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
         await painted(pilot)
         assert "▸" in text_of(app, "diagram").splitlines()[line]
         fold = next(at for at, text in enumerate(lines) if "heartbeats" in text)
-        count = len(selection.visible_rows(app.store.get(DebugView), app.store.ui))
+        count = len(selection.visible_rows(app.store.mode_view(DebugView), app.store.ui))
         await pilot.click("#diagram", offset=(40, fold), times=2)
         await painted(pilot)
-        assert len(selection.visible_rows(app.store.get(DebugView), app.store.ui)) > count
+        assert len(selection.visible_rows(app.store.mode_view(DebugView), app.store.ui)) > count
 
 
 @pytest.mark.parametrize("size", exhaustive_except([(80, 24), (120, 36)], [(80, 24)]))
@@ -58,18 +58,18 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
         await pilot.press(
             "colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter"
         )
-        while not app.store.get(DebugView).command:
+        while not app.store.mode_view(DebugView).command:
             await pilot.pause()
         await painted(pilot)
         assert "debugger_why" in visible(app)
         assert "entry 21 (term 2) is committed at n1" in text_of(app, "debugger_why")
-        await pilot.press(*["down"] * len(app.store.get(DebugView).reasons))
+        await pilot.press(*["down"] * len(app.store.mode_view(DebugView).reasons))
         await painted(pilot)
         assert "fault #1 began: partition" in text_of(app, "debugger_why")
 
 
 async def test_escape_cancels_slow_command() -> None:
-    run = new_debug_run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
+    run = new_debug_run(Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000))
     await run.advance()
     app = FaultlineApp(
         IdleSession(),
@@ -83,11 +83,11 @@ async def test_escape_cancels_slow_command() -> None:
         while not re.search(r"blame .*\besc\b", text_of(app, "narrator")):
             await pilot.pause()
         await pilot.press("escape")
-        while app.store.get(DebugView).running_command:
+        while app.store.mode_view(DebugView).running_command:
             await pilot.pause()
         await painted(pilot)
         assert "canceled" in text_of(app, "narrator")
-        assert not app.store.get(DebugView).command
+        assert not app.store.mode_view(DebugView).command
 
 
 async def test_comparison_shows_and_hides_second_diagram() -> None:
@@ -117,7 +117,7 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
 
 
 async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
-    run = new_debug_run(Setup(seed=4, steps=2_000, calm=True))
+    run = new_debug_run(Setup(seed=4, steps=2_000, uniform_environment=True))
     await run.advance()
     app = FaultlineApp(
         IdleSession(),
@@ -128,7 +128,9 @@ async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert isinstance(app.screen, DebuggerScreen)
-        assert app.screen.title_suffix("debugger_why", app.store.get(DebugView), 58) == ()
+        assert app.screen.title_suffix("debugger_why", app.store.mode_view(DebugView), 58) == ()
         await pilot.press("n")
         await painted(pilot)
-        assert any("enter" in text for text, _ in app.screen.title_suffix("debugger_why", app.store.get(DebugView), 58))
+        assert any(
+            "enter" in text for text, _ in app.screen.title_suffix("debugger_why", app.store.mode_view(DebugView), 58)
+        )

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cluster.causes.diagram_rows import FAULT, FOLD, LOSS, NOTE
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
@@ -36,7 +36,7 @@ class Driver:
         self.expanded_folds: list[str] = []
         context = build_context(self.store, self, DebuggerMode(self.run))
         self.keyboard = Keyboard(context)
-        context.controller(DebuggerMode).enter()
+        context.controller_for_class(DebuggerMode).enter()
 
     def press(self, *keys: str) -> None:
         for key in keys:
@@ -49,13 +49,13 @@ class Driver:
 
     @property
     def row(self) -> selection.DiagramRow:
-        row = selection.selected_row(self.store.get(DebugView), self.store.ui)
+        row = selection.selected_row(self.store.mode_view(DebugView), self.store.ui)
         assert row is not None
         return row
 
     @property
     def step(self) -> int:
-        return selection.selected_step(self.store.get(DebugView), self.store.ui)
+        return selection.selected_step(self.store.mode_view(DebugView), self.store.ui)
 
     # ---- Dashboard protocol
 
@@ -118,10 +118,14 @@ def test_keys_jump_between_elections_and_along_causes(driver: Driver) -> None:
 
 def test_cause_of_vote_is_its_request(driver: Driver) -> None:
     driver.press("n", "n", "n")
-    won = selection.main_turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
+    won = selection.main_turn(
+        driver.row, selection.selected_message(driver.store.mode_view(DebugView), driver.store.ui)
+    )
     assert won is not None
     driver.press("c")
-    request = selection.main_turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
+    request = selection.main_turn(
+        driver.row, selection.selected_message(driver.store.mode_view(DebugView), driver.store.ui)
+    )
     assert request is not None
     assert (request.node, request.input_kind, request.sender) == (won.sender, "RequestVote", won.node)
 
@@ -133,9 +137,9 @@ def test_effect_key_jumps_to_first_effect(driver: Driver) -> None:
 
 def test_effect_of_partition_is_the_next_election(driver: Driver) -> None:
     driver.press("n", "n")
-    assert driver.row.kind == FAULT
+    assert driver.row.kind == EXTERNAL_EVENT
     driver.press("e")
-    assert (driver.row.kind, driver.row.turns[0].node) == (NOTE, "n4")
+    assert (driver.row.kind, driver.row.turns[0].node) == (LOCAL_EVENT, "n4")
 
 
 def test_effect_key_on_fold_shows_notice(driver: Driver) -> None:
@@ -146,16 +150,16 @@ def test_effect_key_on_fold_shows_notice(driver: Driver) -> None:
 
 def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None:
     driver.press("n")
-    vote = selection.selected_message(driver.store.get(DebugView), driver.store.ui)
+    vote = selection.selected_message(driver.store.mode_view(DebugView), driver.store.ui)
     driver.press("d")
-    branch = driver.store.get(DebugView).branch
+    branch = driver.store.mode_view(DebugView).branch
     assert (branch.name, branch.parent, branch.fork_command) == ("b", "a", f"drop m{vote}")
     assert branch.is_finished
     assert (driver.row.kind, driver.row.messages) == (LOSS, (vote,))
     driver.press("d")
     assert driver.notices == [f"cannot drop message m{vote}: it is already lost"]
     driver.press("u")
-    assert driver.store.get(DebugView).current_name == "a"
+    assert driver.store.mode_view(DebugView).current_name == "a"
     driver.press("u")
     assert driver.notices[-1] == "nothing to undo: this is the original run"
 
@@ -163,12 +167,12 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
 def test_fold_expands_and_collapses_in_place(driver: Driver) -> None:
     driver.press("end")
     assert driver.row.kind == FOLD
-    many, count = driver.row, len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui))
+    many, count = driver.row, len(selection.visible_rows(driver.store.mode_view(DebugView), driver.store.ui))
     driver.press("enter")
     assert driver.row is many.folded_rows[0]
     driver.press("down", "escape")
     assert driver.row is many
-    assert len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui)) == count
+    assert len(selection.visible_rows(driver.store.mode_view(DebugView), driver.store.ui)) == count
 
 
 def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> None:
@@ -186,8 +190,8 @@ def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> 
 
 def test_end_key_selects_last_step(driver: Driver) -> None:
     driver.press("end")
-    branch = driver.store.get(DebugView).branch
-    assert (driver.step, selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)) == (
+    branch = driver.store.mode_view(DebugView).branch
+    assert (driver.step, selection.selected_time_us(driver.store.mode_view(DebugView), driver.store.ui)) == (
         branch.step_count,
         branch.length_us,
     )
@@ -199,15 +203,15 @@ def test_typed_commands_match_batch_mode(driver: Driver) -> None:
     assert leader_of(driver) == "n4"
     driver.press("colon")
     driver.type("show leader")
-    assert driver.store.get(DebugView).output_lines[0].startswith("n4  leader, term 2")
+    assert driver.store.mode_view(DebugView).output_lines[0].startswith("n4  leader, term 2")
     driver.press("colon")
     driver.type("crash leader for 1s")
-    assert driver.store.get(DebugView).branch.fork_command == "crash leader for 1s"
+    assert driver.store.mode_view(DebugView).branch.fork_command == "crash leader for 1s"
     driver.press("home", "n")
-    vote = selection.selected_message(driver.store.get(DebugView), driver.store.ui)
+    vote = selection.selected_message(driver.store.mode_view(DebugView), driver.store.ui)
     driver.press("colon")
     driver.type("late 2ms")
-    assert driver.store.get(DebugView).branch.fork_command == f"delay m{vote} 2ms"
+    assert driver.store.mode_view(DebugView).branch.fork_command == f"delay m{vote} 2ms"
 
 
 def test_listed_causes_jump_to_their_steps(driver: Driver) -> None:
@@ -220,24 +224,24 @@ def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> Non
     driver.press("colon")
     driver.type("why commit 21 of n1")
     assert driver.focused_pane() == "debugger_why"
-    answer = driver.store.get(DebugView).reasons
+    answer = driver.store.mode_view(DebugView).reasons
     assert answer[-1].text.startswith("fault #1 began")
     driver.press(*["down"] * (len(answer) - 1), "enter")
-    assert (driver.focused_pane(), driver.row.kind, driver.step) == ("diagram", FAULT, answer[-1].step)
+    assert (driver.focused_pane(), driver.row.kind, driver.step) == ("diagram", EXTERNAL_EVENT, answer[-1].step)
     driver.press("down", "c", "n")
-    assert driver.store.get(DebugView).reasons is answer
+    assert driver.store.mode_view(DebugView).reasons is answer
     driver.press("w", "up")
     assert (driver.focused_pane(), selection.debugger_state(driver.store.ui).why_index) == (
         "debugger_why",
         len(answer) - 2,
     )
     driver.press("escape")
-    assert (driver.focused_pane(), driver.store.get(DebugView).command) == ("diagram", "")
+    assert (driver.focused_pane(), driver.store.mode_view(DebugView).command) == ("diagram", "")
 
 
 def test_arrow_keys_return_to_diagram_when_why_pane_is_empty(driver: Driver) -> None:
     driver.press("n", "w", "home", "down")
-    assert (driver.focused_pane(), selection.selected_index(driver.store.get(DebugView), driver.store.ui)) == (
+    assert (driver.focused_pane(), selection.selected_index(driver.store.mode_view(DebugView), driver.store.ui)) == (
         "diagram",
         1,
     )
@@ -248,7 +252,7 @@ def test_arrow_keys_return_to_diagram_when_why_pane_is_empty(driver: Driver) -> 
 
 def test_notice_stays_until_next_key(driver: Driver) -> None:
     driver.press("u")
-    rows = narrator.rows(driver.store.get(DebugView), driver.store.ui, 80, 2)
+    rows = narrator.rows(driver.store.mode_view(DebugView), driver.store.ui, 80, 2)
     assert rows[0][-1] == ("nothing to undo: this is the original run", "warn")
     driver.press("colon")
     driver.type("why commit 9999")
@@ -261,12 +265,12 @@ def test_switching_branch_clears_command_output(driver: Driver) -> None:
     driver.press("n", "colon")
     driver.type("show leader")
     driver.press("d")
-    assert (driver.store.get(DebugView).current_name, driver.store.get(DebugView).command) == ("b", "")
+    assert (driver.store.mode_view(DebugView).current_name, driver.store.mode_view(DebugView).command) == ("b", "")
 
 
 def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
     driver.press("n", "w", "down", "down", "down", "escape", "d")
-    assert driver.store.get(DebugView).current_name == "b"
+    assert driver.store.mode_view(DebugView).current_name == "b"
     assert selection.debugger_state(driver.store.ui).why_index == 0
 
 
@@ -275,16 +279,16 @@ def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
 )
 def test_every_key_has_effect_or_shows_notice(driver: Driver, action: Action) -> None:
     driver.press("n")
-    before = driver.store.ui, driver.store.get(DebugView), len(driver.notices)
-    driver.keyboard.do(action.name)
-    assert (driver.store.ui, driver.store.get(DebugView), len(driver.notices)) != before
+    before = driver.store.ui, driver.store.mode_view(DebugView), len(driver.notices)
+    driver.keyboard.run_action(action.name)
+    assert (driver.store.ui, driver.store.mode_view(DebugView), len(driver.notices)) != before
 
 
 def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> None:
     driver.press("v")
     assert driver.notices[0].startswith("no branch to compare with")
     driver.press("n", "d", "v")
-    view, ui = driver.store.get(DebugView), driver.store.ui
+    view, ui = driver.store.mode_view(DebugView), driver.store.ui
     both = branch_alignment.compared_branches(view, ui)
     assert both is not None
     assert [branch.name for branch in both] == ["a", "b"]
@@ -294,30 +298,30 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     assert sum(None in line for line in lines) < 5  # all other rows are paired
     assert view.output_lines[0] == "next leader"
     driver.press("down")
-    assert driver.store.get(DebugView).output_lines  # the output covers both branches, so it stays
+    assert driver.store.mode_view(DebugView).output_lines  # the output covers both branches, so it stays
     driver.press("v")
-    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
+    assert branch_alignment.compared_branches(driver.store.mode_view(DebugView), driver.store.ui) is None
 
 
 def test_escape_closes_output_then_comparison(driver: Driver) -> None:
     driver.press("n", "d", "v", "escape")
-    assert driver.store.get(DebugView).command == ""
-    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is not None
+    assert driver.store.mode_view(DebugView).command == ""
+    assert branch_alignment.compared_branches(driver.store.mode_view(DebugView), driver.store.ui) is not None
     driver.press("escape")
-    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
+    assert branch_alignment.compared_branches(driver.store.mode_view(DebugView), driver.store.ui) is None
 
 
 def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> None:
-    setup = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
+    setup = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
     debugger = Debugger(setup, lambda name, data: None)
     debugger.go_to_violation()
     driver = Driver(DebugRun(debugger, "repro.json"))
     assert driver.step == debugger.run.steps_available
-    assert driver.store.get(DebugView).command == "why violation"
-    assert driver.store.get(DebugView).branch.violation in driver.store.get(DebugView).output_lines[0]
+    assert driver.store.mode_view(DebugView).command == "why violation"
+    assert driver.store.mode_view(DebugView).branch.violation in driver.store.mode_view(DebugView).output_lines[0]
     driver.press("colon")
     driver.type("blame")
-    assert f"step {driver.step}," in driver.store.get(DebugView).output_lines[0]
+    assert f"step {driver.step}," in driver.store.mode_view(DebugView).output_lines[0]
 
 
 def test_escape_closes_zoomed_message(driver: Driver) -> None:
@@ -335,7 +339,7 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
     stands = driver.step
     driver.press("colon")
     driver.type("crash leader for 1s")
-    branch = driver.store.get(DebugView).branch
+    branch = driver.store.mode_view(DebugView).branch
     assert branch.fork_step == stands
     assert driver.step == stands
     driver.press("n")
@@ -346,7 +350,7 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
 def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
     driver.press("colon")
     driver.type("show")
-    lines = len(driver.store.get(DebugView).output_lines)
+    lines = len(driver.store.mode_view(DebugView).output_lines)
     assert lines > 2
     driver.press(*["down"] * 20, "up")
     assert selection.debugger_state(driver.store.ui).why_index == lines - 2
@@ -355,7 +359,7 @@ def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
 def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
     driver.press("colon")
     driver.type("to 0.5s")
-    at_us = selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)
+    at_us = selection.selected_time_us(driver.store.mode_view(DebugView), driver.store.ui)
     assert at_us > driver.row.at_us
     assert (
         driver.run.view.branch.time_of_step(driver.step)
@@ -374,7 +378,7 @@ def test_why_key_without_causes_shows_notice(driver: Driver) -> None:
 
 
 def test_enter_expands_fold_from_why_pane(driver: Driver) -> None:
-    fold = next(place for place, row in enumerate(driver.store.get(DebugView).branch.rows) if row.kind == FOLD)
+    fold = next(place for place, row in enumerate(driver.store.mode_view(DebugView).branch.rows) if row.kind == FOLD)
     driver.press(*["down"] * fold, "tab", "tab")
     assert driver.focused_pane() == "debugger_why"
     driver.press("enter")

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace
 
-from cluster.causes.debugger import Answer
+from cluster.causes.debugger import CommandResult
 from cluster.causes.lab.recorded_run import RecordedRun
 from tests.cluster.telemetry.sample_events import opened
 from tui.modes.debugger.live_run import LiveDebugRun
@@ -19,8 +19,8 @@ class FrozenDebugger:
         self.run, self.step, self.held, self.lost = RecordedRun(opened(), over=False), 0, (), ""
         self.view = SimpleNamespace(frozen=True, stood_us=0)
 
-    async def execute(self, line: str) -> Answer:
-        return Answer(step=0, at_us=0, branch="a", text=(f"{line}: done",))
+    async def execute(self, line: str) -> CommandResult:
+        return CommandResult(step=0, at_us=0, branch="a", text=(f"{line}: done",))
 
 
 def test_resuming_clears_command_output() -> None:

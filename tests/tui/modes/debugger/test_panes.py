@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from cluster.causes.diagram_rows import FAULT
+from cluster.causes.diagram_rows import EXTERNAL_EVENT
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -71,7 +71,7 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
                     DebuggerState(row=row, expanded_folds=opened, why_index=3), screen="timeline", ascii=ascii, pane=3
                 )
                 for width, height in sizes:
-                    rows = MODES.load_selector(name)(view, ui, width, height)
+                    rows = MODES.load_renderer(name)(view, ui, width, height)
                     where = (name, seen, row, width, height)
                     assert len(rows) <= height, where
                     for line in rows:
@@ -126,7 +126,7 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
     ("setup", "said"),
     [
         (
-            Setup(seed=0, calm=True, steps=2_000),
+            Setup(seed=0, uniform_environment=True, steps=2_000),
             f"n1, n4 and n5 would not vote for n2: “{_lease('n4', 9)}” (n1 and n5), “",
         ),
         (Setup(seed=19, steps=2_000), f"n1 would not vote for n3: “{_lease('n2', 4)}”."),
@@ -155,8 +155,8 @@ def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
 
 
 def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
-    view = finished_debug_run(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
-    shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="timeline"), 78, 14))
+    view = finished_debug_run(Setup(seed=7, nodes=3, uniform_environment=True, steps=1_000)).view
+    shown = lines(MODES.load_renderer("diagram")(view, ui_state(screen="timeline"), 78, 14))
     assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
     assert any("▲ starts a pre-vote" in line for line in shown)
 
@@ -176,7 +176,7 @@ def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> 
     """n1 receives the second rejection after n3 receives its last vote, but the vote is drawn below it."""
     view = finished_debug_run(Setup(seed=4, steps=1_000)).view
     ui = ui_state(selection.select_step(view.branch, DebuggerState(), 546), screen="timeline")
-    shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
+    shown = lines(MODES.load_renderer("diagram")(view, ui, 78, 14))
     gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
     assert (gives_up[12], leads[12]) == ("●", "│")
 
@@ -184,7 +184,7 @@ def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> 
 @pytest.mark.parametrize("nodes", [5, 7])
 def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
     """In the seven-node cluster, five nodes are voters."""
-    run = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
+    run = finished_debug_run(Setup(seed=4, nodes=nodes, uniform_environment=True, fault_kinds=(), steps=1_000))
     place = asyncio.run(run.run_command("to leader", 0))
     assert place is not None
     lost = asyncio.run(run.run_command(f"drop m{place.message}", place.step))
@@ -202,7 +202,7 @@ def test_status_line_prefers_branch_command_to_search() -> None:
         screen="timeline",
         filter="RequestVote from n4",
     )
-    wide, narrow = (lines(MODES.load_selector("debugger_status")(run.view, ui, width, 1))[0] for width in (120, 70))
+    wide, narrow = (lines(MODES.load_renderer("debugger_status")(run.view, ui, width, 1))[0] for width in (120, 70))
     assert "search RequestVote from n4" in wide
     assert "search" not in narrow
     assert narrow.endswith("b: drop m906")
@@ -211,10 +211,10 @@ def test_status_line_prefers_branch_command_to_search() -> None:
 def test_overflowing_output_lines_are_counted() -> None:
     view = replace(views()["cut"], command="show", output_lines=tuple(f"line {number}" for number in range(9)))
     ui = ui_state(screen="timeline", pane=3)
-    shown = lines(MODES.load_selector("debugger_why")(view, ui, 40, 6))
+    shown = lines(MODES.load_renderer("debugger_why")(view, ui, 40, 6))
     assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
     assert (
-        lines(MODES.load_selector("debugger_why")(view, with_fields(ui, DebuggerState(why_index=17)), 40, 6))[-1]
+        lines(MODES.load_renderer("debugger_why")(view, with_fields(ui, DebuggerState(why_index=17)), 40, 6))[-1]
         == "▸line 8"
     )
 
@@ -224,7 +224,7 @@ def test_commit_index_is_shown_with_its_term() -> None:
     said = []
     for step in (860, 876, 900, 1010):
         ui = ui_state(selection.select_step(view.branch, DebuggerState(), step), screen="timeline")
-        said.append(lines(MODES.load_selector("debugger_summary")(view, ui, 80, 1))[0])
+        said.append(lines(MODES.load_renderer("debugger_summary")(view, ui, 80, 1))[0])
     assert said == [
         " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
         " n1 is a stale leader of term 1 · committed up to entry 20 (term 1)",
@@ -236,19 +236,21 @@ def test_commit_index_is_shown_with_its_term() -> None:
 def test_causes_and_effects_are_marked() -> None:
     """The rows after the timeout are PreVote, its responses, RequestVote, the votes and the first AppendEntries."""
     ui = ui_state(DebuggerState(row=6), screen="timeline")
-    rows = lines(MODES.load_selector("diagram")(views()["cut"], ui, 118, 20))
+    rows = lines(MODES.load_renderer("diagram")(views()["cut"], ui, 118, 20))
     assert "".join(line[8] for line in rows[3:9]) == "↑↑↑↑▸↓"
 
 
 def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
     view = finished_debug_run(
-        Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))
+        Setup(
+            seed=4, uniform_environment=True, fault_kinds=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",)
+        )
     ).view
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
     assert _names(view, DebuggerState(sort_by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
-    (fault, over) = [place for place, row in enumerate(view.branch.rows) if row.kind == FAULT][-2:]
+    (fault, over) = [place for place, row in enumerate(view.branch.rows) if row.kind == EXTERNAL_EVENT][-2:]
     ui = ui_state(DebuggerState(row=fault, sort_by_side=True), screen="timeline")
-    rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.branch.rows) + 1))[1:]
+    rows = lines(MODES.load_renderer("diagram")(view, ui, 118, len(view.branch.rows) + 1))[1:]
     seam = rows[fault + 2].index("╎")
     seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
     assert len(seen) > 3
@@ -257,7 +259,9 @@ def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
 
 def test_large_cluster_shows_only_voters_by_default() -> None:
     for nodes, shown_first in ((7, 7), (12, 5)):
-        view = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
+        view = finished_debug_run(
+            Setup(seed=4, nodes=nodes, uniform_environment=True, fault_kinds=(), steps=1_000)
+        ).view
         assert len(_names(view, DebuggerState())) == shown_first
         assert _names(view, DebuggerState(voters_only=True)) == ["n1", "n2", "n3", "n4", "n5"]
         assert len(_names(view, DebuggerState(voters_only=False))) == nodes
@@ -265,14 +269,14 @@ def test_large_cluster_shows_only_voters_by_default() -> None:
 
 def _names(view: DebugView, moment: DebuggerState) -> list[str]:
     """Return the node names in the diagram heading, from left to right."""
-    heading = lines(MODES.load_selector("diagram")(view, ui_state(moment, screen="timeline"), 118, 20))[0]
+    heading = lines(MODES.load_renderer("diagram")(view, ui_state(moment, screen="timeline"), 118, 20))[0]
     return re.findall(r"n[0-9]+(?=[^0-9])", heading)
 
 
 @cache
 def view_with_dropped_vote() -> DebugView:
     """Return two branches, one of which drops the vote that wins the first election."""
-    run = finished_debug_run(Setup(seed=4, calm=True, faults=(), steps=1_500))
+    run = finished_debug_run(Setup(seed=4, uniform_environment=True, fault_kinds=(), steps=1_500))
     won = asyncio.run(run.run_command("to leader", 0))
     assert won is not None
     asyncio.run(run.run_command(f"drop m{won.message}", won.step))
@@ -284,8 +288,8 @@ def view_with_dropped_vote() -> DebugView:
 def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
     view = view_with_dropped_vote()
     ui = ui_state(DebuggerState(row=place, is_comparing=True), screen="timeline")
-    left = lines(MODES.load_selector("diagram")(view, ui, 78, height))
-    right = lines(MODES.load_selector("other_branch")(view, ui, 78, height + 1))
+    left = lines(MODES.load_renderer("diagram")(view, ui, 78, height))
+    right = lines(MODES.load_renderer("other_branch")(view, ui, 78, height + 1))
     assert left[1][:6] == right[1][:6]
     assert any("▸" in row for row in right)
 
@@ -298,14 +302,14 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     branch = build_branch(run)
     view = DebugView(description="trace", branches=(branch,), current_name=branch.name)
     (shown,) = lines(
-        MODES.load_selector("debugger_summary")(view, ui_state(DebuggerState(row=0), screen="timeline"), 120, 1)
+        MODES.load_renderer("debugger_summary")(view, ui_state(DebuggerState(row=0), screen="timeline"), 120, 1)
     )
     assert "leader unknown" in shown
     assert "committed" not in shown
-    heading = lines(MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=0), screen="timeline"), 118, 20))[0]
+    heading = lines(MODES.load_renderer("diagram")(view, ui_state(DebuggerState(row=0), screen="timeline"), 118, 20))[0]
     assert re.findall(r"term (\S+)", heading) == ["?"] * 5
     heading = lines(
-        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(branch.rows)), screen="timeline"), 118, 20)
+        MODES.load_renderer("diagram")(view, ui_state(DebuggerState(row=len(branch.rows)), screen="timeline"), 118, 20)
     )[0]
     assert re.findall(r"term (\S+)", heading) == ["2"] * 5
 
@@ -321,7 +325,7 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
     shown = [
         line
         for at in moments
-        for line in lines(MODES.load_selector("message")(view, ui_state(at, screen="timeline"), 118, 20))
+        for line in lines(MODES.load_renderer("message")(view, ui_state(at, screen="timeline"), 118, 20))
     ]
     assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster.causes.diagram_rows import FAULT
+from cluster.causes.diagram_rows import EXTERNAL_EVENT
 from tests.marks import exhaustive_except
 from tests.tui.modes.debugger.test_controller import Driver, leader_of
 from tui.modes.debugger.panes import selection
@@ -108,13 +108,13 @@ def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver
     driver.type("fault")
     assert driver.store.ui.filter == "fault"
     driver.press("home", "slash", "enter")
-    assert (driver.store.ui.filter, driver.row.kind) == ("fault", FAULT)
+    assert (driver.store.ui.filter, driver.row.kind) == ("fault", EXTERNAL_EVENT)
 
 
 def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
     driver.press("slash")
     driver.type("n4 candidate")
-    assert "starts an election for term 2" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
+    assert "starts an election for term 2" in explain_row(driver.store.mode_view(DebugView).branch.trace, driver.row)
     driver.press("slash")
     driver.type("n4 king")
     assert driver.notices[-1].startswith("column 4: invalid argument 'king': expected an event")
@@ -122,6 +122,6 @@ def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
 
 def test_next_key_skips_process_starts(driver: Driver) -> None:
     driver.press("n")
-    assert "leader for term 1" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
+    assert "leader for term 1" in explain_row(driver.store.mode_view(DebugView).branch.trace, driver.row)
     driver.press("N")
     assert driver.notices == ["no election or fault before this step"]

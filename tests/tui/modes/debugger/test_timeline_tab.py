@@ -22,10 +22,10 @@ from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import BreakpointReached, TraceBatch
-from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.field_changes import read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
-from cluster.telemetry.input_kinds import RECORD
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS
 from tests.cluster.causes import live_reports
@@ -55,7 +55,7 @@ class TracedSession(FakeSession):
     def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         self.hear = hear
 
-    def report(self, at_us: int, *, first_input: str | Tick = RECORD) -> None:
+    def report(self, at_us: int, *, first_input: str | Tick = TRACE_STARTED) -> None:
         """Report that n1 leads, and advance the clock so that the reports are merged."""
         assert self.hear is not None
         for node in healthy().nodes:
@@ -68,11 +68,11 @@ class TracedSession(FakeSession):
             self.hear(
                 TraceBatch(node, encode_turn_reports([capture_turn(at_us, at_us, first_input, tuple(state.values()))]))
             )
-        self.emit(Heartbeat(at_us + SECOND // 2, 0))
+        self.emit(SupervisorTick(at_us + SECOND // 2, 0))
 
     def inject(self, number: int) -> None:
         at_us = NOW_US + number * SECOND
-        self.emit(fault(number, "crash n2", at_us, targets=("n2",)), Heartbeat(at_us + SECOND // 2, 0))
+        self.emit(fault(number, "crash n2", at_us, targets=("n2",)), SupervisorTick(at_us + SECOND // 2, 0))
 
 
 @pytest.fixture(autouse=True)
@@ -92,11 +92,13 @@ async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[
     await pilot.press("4")
     await until(pilot, lambda: session.hear)
     session.report(NOW_US)
-    await until(pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.get(DebugView).branch.trace.turns)
+    await until(
+        pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.mode_view(DebugView).branch.trace.turns
+    )
 
 
 def fault_rows(app: FaultlineApp) -> int:
-    return sum(len(row.events) for row in app.store.get(DebugView).branch.rows)
+    return sum(len(row.events) for row in app.store.mode_view(DebugView).branch.rows)
 
 
 async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back() -> None:
@@ -130,7 +132,7 @@ async def test_faults_active_before_tracing_are_shown() -> None:
         await pilot.press("4")
         session.report(view.latest_event_us)
         await until(pilot, lambda: fault_rows(app))
-        events = [one.event for row in app.store.get(DebugView).branch.rows for one in row.events]
+        events = [one.event for row in app.store.mode_view(DebugView).branch.rows for one in row.events]
         assert {getattr(event, "id", 0) for event in events} >= set(view.faults) != set()
 
 
@@ -142,7 +144,7 @@ async def test_selection_follows_new_rows_only_while_it_is_on_the_last_one() -> 
             await pilot.press(*keys)
             session.inject(number)
             await until(pilot, lambda: fault_rows(app) == number)  # noqa: B023 - awaited at once
-            assert selection.selected_index(app.store.get(DebugView), app.store.ui) == selected
+            assert selection.selected_index(app.store.mode_view(DebugView), app.store.ui) == selected
 
 
 async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
@@ -168,13 +170,15 @@ async def test_event_filter_is_not_carried_into_the_timeline_search() -> None:
 async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
     session = TracedSession(observer=True)
     async with dashboard(session=session) as (app, _, pilot):
-        app.keyboard.do("timeline")
+        app.keyboard.run_action("timeline")
         session.report(NOW_US, first_input=Tick())
         await until(
-            pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.get(DebugView).branch.trace.turns
+            pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.mode_view(DebugView).branch.trace.turns
         )
         assert not any(
-            turn.change("role") for turn in app.store.get(DebugView).branch.trace.turns if turn.input_kind != RECORD
+            turn.change("role")
+            for turn in app.store.mode_view(DebugView).branch.trace.turns
+            if turn.input_kind != TRACE_STARTED
         )
         assert session.submitted == []
 
@@ -228,11 +232,11 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
             replica = Replica(node, tuple(healthy().nodes), (), Policy(), random.Random(1), 1)
             replica.handle(Tick(), NOW_US)
             reports = GossipTracer(replica, is_new_process=False).trace_turn(Tick(), (), NOW_US)
-            note = capture_turn(NOW_US, NOW_US, RECORD, read_fields(replica), events=reports)
+            note = capture_turn(NOW_US, NOW_US, TRACE_STARTED, read_fields(replica), events=reports)
             session.hear(TraceBatch(node, encode_turn_reports([note])))
-        session.emit(Heartbeat(NOW_US + SECOND // 2, 0))
-        await until(pilot, lambda: app.store.get(DebugView).reasons)
-        answer = [reason.claim for reason in app.store.get(DebugView).reasons]
+        session.emit(SupervisorTick(NOW_US + SECOND // 2, 0))
+        await until(pilot, lambda: app.store.mode_view(DebugView).reasons)
+        answer = [reason.claim for reason in app.store.mode_view(DebugView).reasons]
         assert (type(answer[0]), answer[0].node, answer[0].subject) == (PhiReading, observer, peer)
         assert session.submitted == ["messages on"]
         await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == lab_timeline.NEW_TRACE_NOTICE)
@@ -244,12 +248,17 @@ async def ask_why_after_a_suspicion(app, session, pilot):
     await pilot.press("7")
     peer = selected_pair(app.store.view, app.store.ui).peer
     setup = Setup(
-        seed=52, nodes=5, steps=6_000, calm=True, faults=(), schedule=(f"at 1 pause {peer} for 1s", "at 1 rumor x")
+        seed=52,
+        nodes=5,
+        steps=6_000,
+        uniform_environment=True,
+        fault_kinds=(),
+        schedule=(f"at 1 pause {peer} for 1s", "at 1 rumor x"),
     )
     trace = traced_run(setup)[0]
     for node, body in live_reports.reports(trace, setup.members):
         session.hear(TraceBatch(node, body))
-    session.emit(Heartbeat(live_reports.START_US + trace.turns[-1].at_us + SECOND, 0))
+    session.emit(SupervisorTick(live_reports.START_US + trace.turns[-1].at_us + SECOND, 0))
     await pilot.press("W")
     await until(pilot, lambda: app.store.get(DebugView).reasons and app.focused_pane() == "debugger_why")
     return [reason.claim for reason in app.store.get(DebugView).reasons]
@@ -282,7 +291,7 @@ async def test_hidden_timeline_draws_its_backlog(monkeypatch):
     async with dashboard(session=session) as (app, _, pilot):
         _collect_trace(app)
         session.report(NOW_US)
-        await until(pilot, lambda: app.store.get(DebugView).branch.step_count)
+        await until(pilot, lambda: app.store.mode_view(DebugView).branch.step_count)
         assert (app.store.ui.screen, session.submitted) == ("live", [])
 
 
@@ -293,10 +302,10 @@ async def test_repeated_question_is_about_the_present_unless_the_user_moved():
         async def ask_about_faults_after(number):
             session.inject(number)
             await until(pilot, lambda: fault_rows(app) == number)
-            previous = app.store.get(DebugView).reasons
+            previous = app.store.mode_view(DebugView).reasons
             await pilot.press(":", *"why", "space", *"fault", "enter")
-            await until(pilot, lambda: app.store.get(DebugView).reasons is not previous)
-            return app.store.get(DebugView).reasons[0].claim.fault
+            await until(pilot, lambda: app.store.mode_view(DebugView).reasons is not previous)
+            return app.store.mode_view(DebugView).reasons[0].claim.fault
 
         await open_timeline(app, session, pilot)
         assert await ask_about_faults_after(1) == 1

@@ -37,7 +37,7 @@ async def test_next_step_key_only_dismisses_an_overlay() -> None:
             await painted(pilot)
             assert isinstance(app.screen, DemoScreen)
             assert app.theme == theme
-    assert app.store.ui.of(DemoState) == ui.of(DemoState)
+    assert app.store.ui.mode_state(DemoState) == ui.mode_state(DemoState)
 
 
 async def test_demo_starts_with_the_question_and_a_running_clock(
@@ -45,12 +45,14 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
 ) -> None:
     monkeypatch.setattr("tui.modes.demo.controller.CLOCK_INTERVAL_S", 0.01)
     ui = ui_state(DemoState(("stale-lock-holder",), recorded_only=True), screen="demo", has_lab=False)
-    options = DashboardOptions([IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller(DemoMode).enter())
+    options = DashboardOptions(
+        [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller_for_class(DemoMode).enter()
+    )
     app = FaultlineApp(IdleSession(), EMPTY, ui, dashboard_options=options)
     changed = asyncio.Event()
     app.store.listen(changed.set)
     async with app.run_test(size=(80, 24)) as pilot:
-        while not (app.store.ui.of(DemoState).elapsed_s and app.store.get(IncidentView).incident):
+        while not (app.store.ui.mode_state(DemoState).elapsed_s and app.store.mode_view(IncidentView).incident):
             changed.clear()
             await changed.wait()
         monkeypatch.undo()
@@ -59,7 +61,7 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
         assert demo is not None
         assert demo.question in text_of(app, "stage")
         assert not app.errors
-    await app.context.controller(IncidentsMode).runs.close()
+    await app.context.controller_for_class(IncidentsMode).runs.close()
 
 
 @pytest.mark.exhaustive
@@ -70,14 +72,14 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         EMPTY,
         ui,
         dashboard_options=DashboardOptions(
-            [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller(DemoMode).enter()
+            [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller_for_class(DemoMode).enter()
         ),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
 
     async def until(seen: Callable[[IncidentView], object]) -> None:
-        while not seen(app.store.get(IncidentView)):
+        while not seen(app.store.mode_view(IncidentView)):
             changed.clear()
             await changed.wait()
 
@@ -89,7 +91,7 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         assert card.demo.question in text_of(app, "stage")
         await pilot.press("n")
         await until(lambda known: known.runs["broken"].outcome)
-        assert app.store.get(IncidentView).runs["canonical"].phase == "waiting"
+        assert app.store.mode_view(IncidentView).runs["canonical"].phase == "waiting"
         await painted(pilot)
         harm = next(sentence.text for sentence in card.demo.captions if sentence.trigger == "counter > 0")
         assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
@@ -100,4 +102,4 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
         assert "the broken run had 10 violations" in text_of(app, "narrator")
         assert not app.errors
-    await app.context.controller(IncidentsMode).runs.close()
+    await app.context.controller_for_class(IncidentsMode).runs.close()

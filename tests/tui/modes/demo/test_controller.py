@@ -59,8 +59,8 @@ class Stage:
         self._over = asyncio.Event()
         self.kept: tuple[Path, ...] = ()
         context = build_context(self.store, self)
-        context.controller(IncidentsMode).runs = self
-        self.keys = context.controller(DemoMode)
+        context.controller_for_class(IncidentsMode).runs = self
+        self.keys = context.controller_for_class(DemoMode)
         self.keys._switcher._playback = FakePlayback(self.asked)  # type: ignore[assignment]
         self.keyboard = Keyboard(context)
 
@@ -68,7 +68,7 @@ class Stage:
         for key in keys:
             self.keyboard.press(key)
             await self.settled()
-        return self.store.ui.of(DemoState)
+        return self.store.ui.mode_state(DemoState)
 
     async def settled(self) -> None:
         for _ in range(10):
@@ -83,8 +83,8 @@ class Stage:
     def select(self, slug: str) -> None:
         self.asked.append(slug)
 
-    async def run(self, slug: str, sides: tuple[str, ...], *, hold_workload: bool = False) -> None:
-        self.asked.append("set up" if hold_workload else "run")
+    async def run(self, slug: str, sides: tuple[str, ...], *, for_demo: bool = False) -> None:
+        self.asked.append("set up" if for_demo else "run")
         self._over.clear()
         await self._over.wait()
 
@@ -95,10 +95,10 @@ class Stage:
 
     @property
     def view(self) -> IncidentView:
-        return self.store.get(IncidentView)
+        return self.store.mode_view(IncidentView)
 
     def publish(self, view: IncidentView) -> None:
-        self.store.publish(view)
+        self.store.set_mode_view(view)
 
     async def stop(self) -> None:
         self._over.set()
@@ -172,7 +172,7 @@ async def test_going_back_does_not_affect_runs() -> None:
 async def test_restart_creates_new_runs_and_resets_the_clock() -> None:
     stage = await entered()
     await stage.press("n", "n", "n")
-    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), remaining_s=7))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.mode_state(DemoState), remaining_s=7))
     demo = await stage.press("A")
     assert (demo.slug, demo.step, demo.remaining_s) == ("stale-lock-holder", "question", demo.incident_duration_s)
     assert stage.asked[-2:] == ["stale-lock-holder", "set up"]
@@ -182,20 +182,20 @@ async def test_restart_creates_new_runs_and_resets_the_clock() -> None:
 async def test_restart_hides_the_aborted_runs() -> None:
     stage = await entered()
     over = incidents_at()
-    stage.store.publish(over)
+    stage.store.set_mode_view(over)
     await stage.press("n", "n", "n")
     stage.keyboard.press("A")
     await asyncio.sleep(0)
     broken = replace(over.runs["broken"], outcome=None, lost_reason="stopped before completion")
-    stage.store.publish(replace(over, runs={"broken": broken}))
+    stage.store.set_mode_view(replace(over, runs={"broken": broken}))
     shown = [
-        MODES.load_selector(pane)(stage.store.get(IncidentView), stage.store.ui, 80, 18)
+        MODES.load_renderer(pane)(stage.store.mode_view(IncidentView), stage.store.ui, 80, 18)
         for pane in ("stage", "stage_sentence")
     ]
     assert "stopped before completion" not in joined_text([row for rows in shown for row in rows])
-    assert "starting" in joined_text([render_presenter_status(stage.store.get(IncidentView), stage.store.ui)])
+    assert "starting" in joined_text([render_presenter_status(stage.store.mode_view(IncidentView), stage.store.ui)])
     await stage.settled()
-    assert not stage.store.ui.of(DemoState).is_discarding_runs
+    assert not stage.store.ui.mode_state(DemoState).is_discarding_runs
     stage.close()
 
 
@@ -239,7 +239,9 @@ async def test_quit_needs_confirmation() -> None:
     assert stage.left == 0
     await stage.press("q")
     assert stage.left == 1
-    stage.store.publish(IncidentView(running_sides=("broken",)))  # then it is asked what ends with it, as everywhere
+    stage.store.set_mode_view(
+        IncidentView(running_variants=("broken",))
+    )  # then it is asked what ends with it, as everywhere
     await stage.press("p", "q")
     assert stage.left == 2
     stage.close()
@@ -277,7 +279,7 @@ def _came_to(verdict: str, side: str = "broken") -> IncidentView:
 async def test_inconclusive_run_falls_back_to_a_recording_at_its_step() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.publish(_came_to("VACUOUS"))
+    stage.store.set_mode_view(_came_to("VACUOUS"))
     stage.keys.replace_failing_run()
     await stage.settled()
     assert stage.said == []
@@ -295,7 +297,7 @@ async def test_run_is_kept_if_its_verdict_is_expected_or_no_recording_exists() -
     for verdict, kept_runs in (("FAIL", (Path("a"), Path("b"))), ("ERROR", ())):
         stage = await entered()
         stage.kept = kept_runs
-        stage.store.publish(_came_to(verdict))
+        stage.store.set_mode_view(_came_to(verdict))
         await stage.press("n")
         stage.keys.replace_failing_run()
         await stage.settled()
@@ -307,7 +309,7 @@ async def test_run_is_kept_if_its_verdict_is_expected_or_no_recording_exists() -
 async def test_late_run_falls_back_after_ten_seconds() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.publish(replace(incidents_at(0.5, ("broken",)), runs={}))
+    stage.store.set_mode_view(replace(incidents_at(0.5, ("broken",)), runs={}))
     await stage.press("n")
     for seconds in range(1, START_TIMEOUT_S + 2):
         stage.keys.replace_failing_run()
@@ -320,7 +322,7 @@ async def test_late_run_falls_back_after_ten_seconds() -> None:
 async def test_recorded_demo_starts_no_runs() -> None:
     stage = Stage()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), recorded_only=True))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.mode_state(DemoState), recorded_only=True))
     stage.keys.enter()
     await stage.settled()
     await stage.press("n", "N")
@@ -336,7 +338,7 @@ async def test_recorded_demo_starts_no_runs() -> None:
 async def test_freeze_ends_with_the_same_key_or_the_next_step() -> None:
     stage = await entered()
     assert not (await stage.press("space")).is_frozen
-    stage.store.publish(incidents_at(0.5, ("broken",)))
+    stage.store.set_mode_view(incidents_at(0.5, ("broken",)))
     assert (await stage.press("n", "space")).is_frozen
     assert not (await stage.press("space")).is_frozen
     demo = await stage.press("space", "n")
@@ -352,7 +354,7 @@ async def test_slow_run_falls_back_before_it_starts() -> None:
         (LIVE_RUN_MAX_S, []),
         (98.0, ["this machine is busy, so a live run would take 98 s; showing a recording instead"]),
     ):
-        stage.store.publish(replace(incidents_at(0.5), runs={}, expected_duration_s={"broken": about_s}))
+        stage.store.set_mode_view(replace(incidents_at(0.5), runs={}, expected_duration_s={"broken": about_s}))
         stage.keys.replace_failing_run()
         await stage.settled()
         assert stage.said == said

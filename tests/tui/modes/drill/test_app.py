@@ -33,7 +33,7 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
 
     def begin(app: FaultlineApp) -> None:
-        app.context.controller(DrillMode).enter()
+        app.context.controller_for_class(DrillMode).enter()
 
     app = FaultlineApp(
         IdleSession(),
@@ -45,19 +45,21 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     app.store.listen(changed.set)
 
     async def until(seen: Callable[[DrillView], object]) -> None:
-        while not seen(app.store.get(DrillView)):
+        while not seen(app.store.mode_view(DrillView)):
             changed.clear()
             await changed.wait()
 
     async with app.run_test(size=(120, 36)) as pilot:
         await until(lambda view: view.pages)
         await pilot.press("a", "m")
-        position = next(i for i, setting in enumerate(app.store.get(DrillView).settings) if setting.name == "fencing")
+        position = next(
+            i for i, setting in enumerate(app.store.mode_view(DrillView).settings) if setting.name == "fencing"
+        )
         await pilot.press(*["down"] * position, "right", "enter")
-        await pilot.press("d", "abcdefgh"[app.store.get(DrillView).root_causes.index(CARD.drill.right)], "enter")
+        await pilot.press("d", "abcdefgh"[app.store.mode_view(DrillView).root_causes.index(CARD.drill.right)], "enter")
         await pilot.press(*"w1", "enter", "slash", *"charged", "enter")
         await until(lambda view: view.search.phrase == "charged")
-        assert all(app.store.get(DrillView).search.counts[number] for number in (1, 2))
+        assert all(app.store.mode_view(DrillView).search.counts[number] for number in (1, 2))
         await pilot.press("escape")
         await until(lambda view: view.recovered)
         assert CARD.slug not in "".join(

@@ -63,11 +63,11 @@ class Driver:
 
     @property
     def state(self) -> DrillState:
-        return self.ui.of(DrillState)
+        return self.ui.mode_state(DrillState)
 
     @property
     def entries(self) -> tuple[LogEntry, ...]:
-        return log.matching_entries(self.store.get(DrillView), self.ui)
+        return log.matching_entries(self.store.mode_view(DrillView), self.ui)
 
     @property
     def selected(self) -> LogEntry:
@@ -100,7 +100,7 @@ class Driver:
         panes = DEBRIEF_PANES if self.ui.screen == "debrief" else CONSOLE_PANES
         return panes[(self.ui.pane - 1) % len(panes)]
 
-    def row_panes(self, name: str) -> list[SimpleNamespace]:
+    def visible_panes(self, name: str) -> list[SimpleNamespace]:
         return [SimpleNamespace(content_width=70, content_height=4)]
 
 
@@ -378,12 +378,15 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     driver.press("tab", "tab", "up", "enter")
     assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
     driver.drill.on_change(MITIGATED)
-    assert selected_older_batch(driver.store.get(DrillView), driver.ui) == 3
-    assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    assert selected_older_batch(driver.store.mode_view(DrillView), driver.ui) == 3
+    assert "esc all lines" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
-    assert "esc batch 5" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    assert "esc batch 5" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 120, 1))
     driver.press("escape")
-    assert (selected_older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (None, "order-1003")
+    assert (selected_older_batch(driver.store.mode_view(DrillView), driver.ui), driver.ui.filter) == (
+        None,
+        "order-1003",
+    )
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
@@ -406,9 +409,9 @@ def test_action_result_is_shown_as_notice() -> None:
 def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "up", "enter")
-    assert "esc" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
+    assert "esc" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 80, 1))
     driver.press("m")
-    assert "esc" not in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
+    assert "esc" not in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 80, 1))
 
 
 def test_older_changes_and_alerts_are_reachable() -> None:

@@ -75,7 +75,7 @@ def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...])
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
             for width, height in sizes:
-                rows = MODES.load_selector(name)(view, ui, width, height)
+                rows = MODES.load_renderer(name)(view, ui, width, height)
                 where = (name, moment, kind, width, height)
                 assert len(rows) <= height, where
                 for row in rows:
@@ -90,13 +90,13 @@ def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...])
 def test_no_pane_is_ever_empty(name: str) -> None:
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
-            assert joined_text(MODES.load_selector(name)(view, ui, 100, 12)).strip(), (moment, kind)
+            assert joined_text(MODES.load_renderer(name)(view, ui, 100, 12)).strip(), (moment, kind)
 
 
 def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
     result = "\n".join(
-        joined_text(MODES.load_selector(name)(view, ui, 118, 60))
+        joined_text(MODES.load_renderer(name)(view, ui, 118, 60))
         for name in (*CONSOLE_PANES, *SIDE_PANES, "console_dialog", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
@@ -104,12 +104,12 @@ def test_panes_do_not_reveal_incident_before_debrief() -> None:
     )
     for secret in (CARD.slug, CARD.scenario.title, CARD.drill.lesson[:40], "pause w1", "canonical", "broken"):
         assert secret.lower() not in result.lower(), secret
-    assert CARD.slug in joined_text(MODES.load_selector("drill_title")(debriefed(), CONSOLE, 118, 1))
+    assert CARD.slug in joined_text(MODES.load_renderer("drill_title")(debriefed(), CONSOLE, 118, 1))
 
 
 def test_latest_hint_appears_above_alert_with_author() -> None:
     result = joined_text(
-        MODES.load_selector("alerts")(
+        MODES.load_renderer("alerts")(
             replace(ACKNOWLEDGED, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), CONSOLE, 78, 9
         )
     )
@@ -121,7 +121,7 @@ def test_latest_hint_appears_above_alert_with_author() -> None:
 
 
 def pane_text(name: str, view: DrillView, ui: UiState = CONSOLE, size: tuple[int, int] = (78, 40)) -> str:
-    return joined_text(MODES.load_selector(name)(view, ui, *size))
+    return joined_text(MODES.load_renderer(name)(view, ui, *size))
 
 
 def test_alert_shows_its_state_and_current_value() -> None:
@@ -182,7 +182,7 @@ def test_release_is_listed_with_its_id() -> None:
 def test_overflowing_settings_are_counted() -> None:
     def result(chosen: int, height: int) -> str:
         return joined_text(
-            MODES.load_selector("console_dialog")(
+            MODES.load_renderer("console_dialog")(
                 ACKNOWLEDGED, with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=chosen)), 78, height
             )
         )
@@ -287,7 +287,7 @@ def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
 def test_long_alert_messages_are_not_truncated() -> None:
     long = "of 22 requests in 3 s 10 were answered, and nobody has told the clients yet"
     view = replace(ACKNOWLEDGED, alerts=(FIRING, replace(FIRING, message=long)))
-    assert long in " ".join(joined_text(MODES.load_selector("alerts")(view, CONSOLE, 60, 12)).split())
+    assert long in " ".join(joined_text(MODES.load_renderer("alerts")(view, CONSOLE, 60, 12)).split())
 
 
 def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
@@ -300,7 +300,7 @@ def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
     ):
         answered = replace(result, diagnosis=answer, is_diagnosis_correct=answer == result.root_cause)
         assert says in joined_text(
-            MODES.load_selector("debrief_narrator")(replace(debriefed(), debrief=answered), CONSOLE, 200, 2)
+            MODES.load_renderer("debrief_narrator")(replace(debriefed(), debrief=answered), CONSOLE, 200, 2)
         )
 
 
@@ -330,12 +330,12 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
     ui = with_fields(CONSOLE, DrillState(), pane=1 + CONSOLE_PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
-    room = MODES.load_selector(pane)(view, ui, 70, 40)
+    room = MODES.load_renderer(pane)(view, ui, 70, 40)
     assert " more" not in joined_text(room)
-    cut = MODES.load_selector(pane)(view, ui, 70, 4)
+    cut = MODES.load_renderer(pane)(view, ui, 70, 4)
     assert len(cut) == 4
     assert re.search(r"\d+ more|\d of \d+ events, ↑↓ for more", joined_text(cut))
-    assert "tab" in joined_text(MODES.load_selector(pane)(view, elsewhere, 70, 4))
+    assert "tab" in joined_text(MODES.load_renderer(pane)(view, elsewhere, 70, 4))
     last = {
         "alerts": "8 charges",
         "changes": "ttl_ms=0",
@@ -344,7 +344,7 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     }[pane]
     assert last not in joined_text(cut)
     assert last in joined_text(
-        MODES.load_selector(pane)(
+        MODES.load_renderer(pane)(
             view,
             with_fields(ui, DrillState(selected_item={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20),
             70,
@@ -357,7 +357,7 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     unscored = replace(
         QUIET, batches=(replace(QUIET.batches[0], state=BatchState.UNSCORED, violations=3), *batches("▸"))
     )
-    assert "1 ? 1 ▸" in joined_text(MODES.load_selector("batches")(unscored, CONSOLE, 78, 1))
+    assert "1 ? 1 ▸" in joined_text(MODES.load_renderer("batches")(unscored, CONSOLE, 78, 1))
     for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
         assert console_narrator.suggest_next_step(view, CONSOLE)[0].startswith(console_narrator.UNSCORED_NOTICE)
 
@@ -513,15 +513,15 @@ def test_settings_and_alerts_of_every_incident_fit(spec):
     )
     view = replace(MITIGATED, settings=settings, alerts=alerts)
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
-    assert "…" not in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))
-    assert "…" not in joined_text(MODES.load_selector("alerts")(view, ui, 68, 200))
+    assert "…" not in joined_text(MODES.load_renderer("console_dialog")(view, ui, 78, 200))
+    assert "…" not in joined_text(MODES.load_renderer("alerts")(view, ui, 68, 200))
 
 
 @pytest.mark.parametrize(("state", "is_immediate"), [(BatchState.RUNNING, True), (BatchState.CLEAN, False)])
 def test_live_setting_applies_immediately_only_while_a_batch_runs(state, is_immediate):
     view = replace(ACKNOWLEDGED, batches=(BatchView(1, state),))
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
-    assert ("immediately" in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))) == is_immediate
+    assert ("immediately" in joined_text(MODES.load_renderer("console_dialog")(view, ui, 78, 200))) == is_immediate
 
 
 def test_long_metric_name_is_not_truncated():

@@ -30,7 +30,7 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         ui,
         dashboard_options=DashboardOptions(
             [IncidentsMode(tmp_path)],
-            on_start=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            on_start=lambda app: app.context.controller_for_class(IncidentsMode).show_stored_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
@@ -62,7 +62,7 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
         ui,
         dashboard_options=DashboardOptions(
             [IncidentsMode(tmp_path)],
-            on_start=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            on_start=lambda app: app.context.controller_for_class(IncidentsMode).show_stored_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:

@@ -36,7 +36,7 @@ async def test_busy_machine_raises_the_scale_unless_one_is_given(
     demo = load_incident(SLUG).spec.demo
     assert demo is not None
     monkeypatch.setattr(runs_module, "measure_scale", lambda _: 1)
-    await house.incident_runs.run(SLUG, ("broken",), hold_workload=True)  # the demo's minimum scale
+    await house.incident_runs.run(SLUG, ("broken",), for_demo=True)  # the demo's minimum scale
     assert begun[-1].options.scale == demo.scale > 1
     assert house.said == [("this machine is busy: running with --scale 4 (longer timeouts)", False)] * says
 

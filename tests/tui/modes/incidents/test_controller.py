@@ -23,7 +23,7 @@ from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
-from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action
@@ -84,13 +84,13 @@ class Bench:
     def __init__(self, view: IncidentView | None = None, **ui: object) -> None:
         chosen = {"screen": "run", "slug": SLUG, **ui}
         self.store = Store(EMPTY, ui_state(**chosen))
-        self.store.publish(view or incidents_at(1.6))
+        self.store.set_mode_view(view or incidents_at(1.6))
         self.incident_runs = FakeRuns()
         self.said: list[str] = []
         self.opened: list[str] = []
         self.left = False
         context = build_context(self.store, self)
-        self.incident_keys = context.controller(IncidentsMode)
+        self.incident_keys = context.controller_for_class(IncidentsMode)
         self.incident_keys.runs = self.incident_runs
         self.keyboard = Keyboard(context)
 
@@ -125,12 +125,12 @@ class Bench:
     def focused_pane(self) -> str:
         return self._finished_run()[self.ui.pane - 1].name
 
-    def row_panes(self, name: str) -> list[SimpleNamespace]:
+    def visible_panes(self, name: str) -> list[SimpleNamespace]:
         return [SimpleNamespace(content_width=78, content_height=16)]  # a zoomed pane at 80x24
 
     def _finished_run(self) -> tuple[Pane, ...]:
         panes = PANES.get(self.ui.screen, LiveScreen.PANES)
-        return panes if self.ui.screen != "run" or self.store.get(IncidentView).differences else panes[:-1]
+        return panes if self.ui.screen != "run" or self.store.mode_view(IncidentView).differences else panes[:-1]
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ class Bench:
     [
         ("b", ("run", SLUG, "broken")),
         ("c", ("run", SLUG, "canonical")),
-        ("v", ("run", SLUG, *SIDES)),
+        ("v", ("run", SLUG, *VARIANTS)),
         ("m", ("run", SLUG, "broken", "by hand")),
         ("s", ("end",)),
         ("x", ("broken", "crash w1")),
@@ -157,7 +157,7 @@ def test_every_incident_action_has_a_handler(action: Action) -> None:
     if action.name == "side-broken":
         bench.press("right")
     before = bench.ui
-    bench.keyboard.do(action.name)
+    bench.keyboard.run_action(action.name)
     assert bench.incident_runs.asked or bench.said or bench.opened or bench.ui != before
 
 
@@ -166,7 +166,7 @@ def test_enter_runs_both_variants_of_an_untried_incident() -> None:
     unread = replace(incidents_at(), runs={}, differences=None)
     assert Bench(unread).press("enter").incident_runs.asked == []
     has_no_runs = Bench(replace(unread, stored_runs_loaded=True))
-    assert has_no_runs.press("enter").incident_runs.asked == [("run", SLUG, *SIDES)]
+    assert has_no_runs.press("enter").incident_runs.asked == [("run", SLUG, *VARIANTS)]
     assert Bench(replace(incidents_at(), stored_runs_loaded=True)).press("enter").incident_runs.asked == []
 
 
@@ -178,12 +178,12 @@ def test_pause_prompts_for_a_duration_and_can_be_cancelled() -> None:
 
 def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     bench = Bench()
-    assert bench.press("down").ui.of(IncidentState).process == "w2"
-    assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
-    assert bench.press("tab", "down").ui.of(IncidentState).setting == "lock"
+    assert bench.press("down").ui.mode_state(IncidentState).process == "w2"
+    assert bench.press("tab", "down").ui.mode_state(IncidentState).process == "fraud"  # the course has the same cursor
+    assert bench.press("tab", "down").ui.mode_state(IncidentState).setting == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
     assert bench.focused_pane() == "incident_verdict"
-    assert bench.ui.of(IncidentState).violation_index == 2
+    assert bench.ui.mode_state(IncidentState).violation_index == 2
     assert bench.press("enter").opened == ["records"]
 
 
@@ -196,9 +196,9 @@ def test_comparison_gets_the_focus_and_enter_shows_all_rows() -> None:
 
 def test_comparison_changes_settings_on_the_broken_side() -> None:
     bench = Bench(incidents_at(sides=("broken",))).press("right")
-    assert bench.ui.of(IncidentState).side == "canonical"
+    assert bench.ui.mode_state(IncidentState).variant == "canonical"
     bench.incident_keys.publish(incidents_at())
-    assert bench.ui.of(IncidentState).side == "broken"
+    assert bench.ui.mode_state(IncidentState).variant == "broken"
 
 
 def test_tab_skips_the_unselected_run_panel() -> None:
@@ -210,7 +210,7 @@ def test_tab_skips_the_unselected_run_panel() -> None:
         "broken",
     ]
     bench.press("right")
-    assert (bench.ui.of(IncidentState).side, bench.focused_pane()) == ("canonical", "canonical")
+    assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "canonical")
     assert [bench.press("shift+tab").focused_pane() for _ in range(4)] == [
         "incident_verdict",
         "incident_settings",
@@ -293,7 +293,7 @@ def test_command_line_recalls_history() -> None:
 
 def test_catalog_navigation_opens_an_incident() -> None:
     bench = Bench(screen="incidents").press("down")
-    assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
+    assert bench.ui.mode_state(IncidentState).slug == "lock-leak-crash"
     assert bench.incident_runs.asked == [("turn to", "lock-leak-crash")]
     assert bench.press("enter").ui.screen == "run"
     scrolled = Bench(screen="incidents", pane=2).press("pagedown", "down", "up")
@@ -302,13 +302,13 @@ def test_catalog_navigation_opens_an_incident() -> None:
 
 def test_search_selects_a_match_while_typing() -> None:
     bench = Bench(screen="incidents").press("slash", *"LEAK")
-    assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
+    assert bench.ui.mode_state(IncidentState).slug == "lock-leak-crash"
     assert bench.ui.prompt is not None
     assert bench.ui.prompt.preview == (("lock-leak-crash", "hint"),)
-    assert bench.press("x").ui.of(IncidentState).slug == "lock-leak-crash"
+    assert bench.press("x").ui.mode_state(IncidentState).slug == "lock-leak-crash"
     assert bench.ui.prompt.preview == (("No incident matches “LEAKx”.", "hint"),)
     assert bench.press("enter").ui.prompt is None
-    assert bench.press("slash", *"02", "enter").ui.of(IncidentState).slug == SLUG
+    assert bench.press("slash", *"02", "enter").ui.mode_state(IncidentState).slug == SLUG
 
 
 def test_switching_incidents_clears_the_last_action() -> None:
@@ -320,7 +320,7 @@ def test_switching_incidents_clears_the_last_action() -> None:
 
 def test_run_key_uses_the_selected_incident() -> None:
     bench = Bench(screen="incidents").press("down", "v")
-    assert bench.incident_runs.asked == [("turn to", "lock-leak-crash"), ("run", "lock-leak-crash", *SIDES)]
+    assert bench.incident_runs.asked == [("turn to", "lock-leak-crash"), ("run", "lock-leak-crash", *VARIANTS)]
 
 
 def test_stop_does_not_affect_another_incident() -> None:
@@ -328,7 +328,7 @@ def test_stop_does_not_affect_another_incident() -> None:
         incidents_at(),
         incident=build_incident_details(find_entry("lock-leak-crash")),
         runs={},
-        running_sides=(),
+        running_variants=(),
         background_view=incidents_at(1.6),
     )
     bench = Bench(other, slug="lock-leak-crash").press("s")
@@ -338,7 +338,11 @@ def test_stop_does_not_affect_another_incident() -> None:
 
 def test_running_one_side_from_the_catalog_selects_it() -> None:
     bench = Bench(screen="incidents").press("c")
-    assert (bench.ui.screen, bench.ui.of(IncidentState).side, bench.focused_pane()) == ("run", "canonical", "canonical")
+    assert (bench.ui.screen, bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == (
+        "run",
+        "canonical",
+        "canonical",
+    )
 
 
 def test_escape_goes_from_run_to_catalog_to_lab() -> None:
@@ -364,18 +368,18 @@ def test_disarmed_keys_inject_no_faults() -> None:
     bench = Bench(armed=False)
     assert bench.press("x", "g").incident_runs.asked == []
     assert bench.said == ["keyboard disarmed: press ! to arm it"] * 2
-    assert bench.press("right", "v").incident_runs.asked == [("run", SLUG, *SIDES)]
+    assert bench.press("right", "v").incident_runs.asked == [("run", SLUG, *VARIANTS)]
 
 
 def test_opening_a_finished_run_selects_its_side() -> None:
     bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
-    bench.incident_keys.open_finished_run(Path("/runs/one"))
+    bench.incident_keys.show_stored_run(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
-    assert (bench.ui.of(IncidentState).side, bench.focused_pane()) == ("canonical", "canonical")
+    assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "canonical")
 
 
 def test_selections_stay_valid() -> None:
-    assert Bench(process="n1", setting="nothing").ui.of(IncidentState).process == "w1"
+    assert Bench(process="n1", setting="nothing").ui.mode_state(IncidentState).process == "w1"
     gone = Bench(replace(incidents_at(), runs={}))
     assert gone.press("down", "x").incident_runs.asked == []
     assert gone.said  # no running process to crash
@@ -383,11 +387,13 @@ def test_selections_stay_valid() -> None:
 
 def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None:
     bench = Bench(setting="fencing", process="w1")
-    view = bench.store.get(IncidentView)
+    view = bench.store.mode_view(IncidentView)
     assert view.incident is not None
-    bench.incident_keys.publish(replace(view, incident=replace(view.incident, settings=()), runs={}, running_sides=()))
-    assert bench.ui.of(IncidentState).setting == ""
-    assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
+    bench.incident_keys.publish(
+        replace(view, incident=replace(view.incident, settings=()), runs={}, running_variants=())
+    )
+    assert bench.ui.mode_state(IncidentState).setting == ""
+    assert bench.ui.mode_state(IncidentState).process == "w1"  # the next run has it again
     bench.incident_keys.send_command("pause w1 1s")
     assert bench.said == ["column 7: invalid argument 'w1': expected a process name (no process is running)"]
 
@@ -415,7 +421,7 @@ def test_manual_prompt_is_answered_with_one_key() -> None:
     asks = (PendingFault("pause", "w1", 2_500.0),)
     view = replace(going, runs={"broken": replace(going.runs["broken"], pending_faults=asks)})
     bench = Bench(view, process="w2")
-    assert bench.ui.of(IncidentState).process == "w1"  # the prompt's target
+    assert bench.ui.mode_state(IncidentState).process == "w1"  # the prompt's target
     assert bench.press("enter").incident_runs.asked == [("broken", "as it happened")]
     assert Bench(view).press("space").incident_runs.asked == [("broken", "nothing")]
     assert Bench(view).press("g", "3").incident_runs.asked == [("broken", "pause w1 3s")]

@@ -37,11 +37,11 @@ async def test_run_requested_after_the_verdict_waits_for_shutdown(
 
 def test_setting_changed_after_the_verdict_applies_to_the_next_run() -> None:
     over = incidents_at()
-    leaving = replace(over, running_sides=("broken",), overrides={"broken": {"fencing": "on"}})
+    leaving = replace(over, running_variants=("broken",), overrides={"broken": {"fencing": "on"}})
     assert leaving.is_shutting_down
     assert editable_values(leaving, "broken")["fencing"] == "on"
     assert not replace(leaving, queued_variants=("canonical",)).is_shutting_down
     assert incidents_at(1.0).accepts_commands("broken")
-    assert Bench(replace(over, running_sides=("broken",))).press("t").incident_runs.asked == [
+    assert Bench(replace(over, running_variants=("broken",))).press("t").incident_runs.asked == [
         ("choose", "broken", "fencing", "on")
     ]

@@ -18,11 +18,11 @@ def test_queued_run_selects_a_live_setting() -> None:
     )
     over = replace(over, incident=replace(card, settings=cold_first, minimal_fix=()))
     ui = reconcile_selection(ui_state(screen="run", slug=card.slug), over)
-    assert ui.of(IncidentState).setting == cold_first[0].name
+    assert ui.mode_state(IncidentState).setting == cold_first[0].name
     assert not cold_first[0].is_live
-    for now in (replace(over, queued_variants=("broken",)), replace(over, running_sides=("broken",))):
+    for now in (replace(over, queued_variants=("broken",)), replace(over, running_variants=("broken",))):
         ui = reconcile_selection(ui, now)
-    assert ui.of(IncidentState).setting_key_labels == ("fencing → on", "→ on", "fencing")
+    assert ui.mode_state(IncidentState).setting_key_labels == ("fencing → on", "→ on", "fencing")
 
 
 def test_finished_run_moves_from_an_unchanged_setting_to_the_fix() -> None:
@@ -30,12 +30,14 @@ def test_finished_run_moves_from_an_unchanged_setting_to_the_fix() -> None:
     assert card is not None
     alike = next(toggle for toggle in card.settings if toggle.broken_value == toggle.fixed_value)
     going = ui_state(screen="run", slug=card.slug, setting=alike.name, is_busy=True)
-    assert reconcile_selection(going, over).of(IncidentState).setting == "fencing"
+    assert reconcile_selection(going, over).mode_state(IncidentState).setting == "fencing"
     lock = replace(over, incident=replace(card, minimal_fix=("lock=raft",)))
-    assert reconcile_selection(going, lock).of(IncidentState).setting == "lock"
+    assert reconcile_selection(going, lock).mode_state(IncidentState).setting == "lock"
     turned = replace(over.runs["broken"], settings={**over.runs["broken"].settings, alike.name: "another"})
     assert (
-        reconcile_selection(going, replace(over, runs={**over.runs, "broken": turned})).of(IncidentState).setting
+        reconcile_selection(going, replace(over, runs={**over.runs, "broken": turned}))
+        .mode_state(IncidentState)
+        .setting
         == alike.name
     )
 
@@ -48,7 +50,7 @@ def test_partial_fix_selects_the_missing_setting() -> None:
     going = ui_state(screen="run", slug=card.slug, setting="lock", is_busy=True)
     assert (
         reconcile_selection(going, replace(over, incident=both, runs={"broken": tried}))
-        .of(IncidentState)
+        .mode_state(IncidentState)
         .setting_key_labels[0]
         == "fencing → on"
     )

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.catalog import CatalogEntry, find_entry, load_incident
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
-from scenarios.watch.messages import GO, RunDescription, RunFinished, RunUpdate
+from scenarios.watch.messages import START_WORKLOAD, RunDescription, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
@@ -197,10 +197,10 @@ async def test_run_stays_with_its_incident_when_another_is_selected(
     harness = await opened(tmp_path, scale=1.0)
     runs = harness.incident_runs
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.running_sides)
+        tasks.create_task(runs.run(SLUG, ("broken",), for_demo=True))
+        await harness.until(lambda view: view.running_variants)
         await runs.select_and_load("lock-leak-crash")
-        assert (runs.view.slug, runs.view.running_sides, runs.view.runs) == ("lock-leak-crash", (), {})
+        assert (runs.view.slug, runs.view.running_variants, runs.view.runs) == ("lock-leak-crash", (), {})
         assert runs.view.running_view is not None
         assert runs.view.running_view.slug == SLUG
         with pytest.raises(UsageError, match="stale-lock-holder is still running"):
@@ -236,7 +236,7 @@ class Waiting(Kept):
 
     async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         await self._over.wait()
-        if self.asked == [GO]:
+        if self.asked == [START_WORKLOAD]:
             yield tuple(load_recorded_runs().news["broken"])
 
     async def close(self) -> None:
@@ -248,8 +248,8 @@ async def test_waiting_run_can_be_released_before_it_is_ready(tmp_path: Path, mo
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.running_sides)
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), for_demo=True))
+        await harness.until(lambda view: view.running_variants)
         harness.incident_runs.start_workload("broken")
         Waiting.up.set()
     assert harness.run("broken").outcome is not None
@@ -261,8 +261,8 @@ async def test_waiting_run_can_be_released_once_it_is_ready(tmp_path: Path, monk
     Waiting.up.set()  # the session opens without suspending, so it exists as soon as the side is running
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.running_sides)
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), for_demo=True))
+        await harness.until(lambda view: view.running_variants)
         harness.incident_runs.start_workload("broken")
     assert harness.run("broken").outcome is not None
 
@@ -272,12 +272,12 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.running_sides)
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), for_demo=True))
+        await harness.until(lambda view: view.running_variants)
         await harness.incident_runs.stop()
         Waiting.up.set()
     assert harness.run("broken").lost_reason == STOPPED_EARLY_REASON
-    assert harness.incident_runs.view.running_sides == ()
+    assert harness.incident_runs.view.running_variants == ()
 
 
 @pytest.mark.processes
@@ -288,8 +288,8 @@ async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
     outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
     assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
     assert len({outcome.seed for outcome in outcomes if outcome}) == 1
-    assert any(len(view.running_sides) == 2 for view in harness.views)
-    assert harness.incident_runs.view.running_sides == ()
+    assert any(len(view.running_variants) == 2 for view in harness.views)
+    assert harness.incident_runs.view.running_variants == ()
     assert next(line for line in harness.incident_runs.view.catalog if line.slug == SLUG).last_verdicts == {
         "broken": "FAIL",
         "canonical": "PASS",
@@ -318,8 +318,10 @@ async def test_timing_sensitive_variants_run_sequentially(
     monkeypatch.setattr(runs_module, "find_entry", lambda slug: CatalogEntry(found.row, alone))
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken", "canonical"))
-    assert {view.running_sides for view in harness.views} == {(), ("broken",), ("canonical",)}
-    assert any(view.running_sides == ("broken",) and view.queued_variants == ("canonical",) for view in harness.views)
+    assert {view.running_variants for view in harness.views} == {(), ("broken",), ("canonical",)}
+    assert any(
+        view.running_variants == ("broken",) and view.queued_variants == ("canonical",) for view in harness.views
+    )
     if runner == "real":
         outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
         assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]

@@ -19,18 +19,18 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     assert over.ui.status.short == "fencing=off"
     assert over.press("c").ui.status.text == ""  # the displayed run
     judged = Bench()
-    view = judged.store.get(IncidentView)
+    view = judged.store.mode_view(IncidentView)
     judged.incident_keys.publish(
         replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()})
     )
     assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
     cold = Bench(setting="ttl_ms")
-    assert (cold.ui.of(IncidentState).setting, cold.ui.of(IncidentState).setting_key_labels[0]) == (
+    assert (cold.ui.mode_state(IncidentState).setting, cold.ui.mode_state(IncidentState).setting_key_labels[0]) == (
         "fencing",
         "fencing → on",
     )  # starting a run selects a live setting
     cold.store.dispatch(SelectionChanged("setting", "ttl_ms"))
-    assert (cold.ui.of(IncidentState).setting_key_labels, cold.press("t").incident_runs.asked) == ((), [])
+    assert (cold.ui.mode_state(IncidentState).setting_key_labels, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms cannot change during a run: change it after the run ends"]
 
 
@@ -56,7 +56,7 @@ def test_fixed_value_follows_a_tried_value() -> None:
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
         assert (
             Bench(replace(view, overrides={"broken": {"fencing": now}}), setting="fencing")
-            .ui.of(IncidentState)
+            .ui.mode_state(IncidentState)
             .setting_key_labels[0]
             == f"fencing → {then}"
         )
@@ -68,7 +68,9 @@ def test_footer_reflects_whether_a_setting_can_change() -> None:
     going, card = incidents_at(1.6), incidents_at().incident
     assert card is not None
     cold = replace(card, settings=tuple(replace(toggle, is_live=False) for toggle in card.settings))
-    assert not Bench(going).ui.of(IncidentState).settings_locked
-    assert Bench(replace(going, incident=cold)).ui.of(IncidentState).settings_locked
-    assert not Bench(replace(incidents_at(), incident=cold)).ui.of(IncidentState).settings_locked
-    assert Bench(replace(incidents_at(), incident=replace(card, settings=()))).ui.of(IncidentState).settings_locked
+    assert not Bench(going).ui.mode_state(IncidentState).settings_locked
+    assert Bench(replace(going, incident=cold)).ui.mode_state(IncidentState).settings_locked
+    assert not Bench(replace(incidents_at(), incident=cold)).ui.mode_state(IncidentState).settings_locked
+    assert (
+        Bench(replace(incidents_at(), incident=replace(card, settings=()))).ui.mode_state(IncidentState).settings_locked
+    )

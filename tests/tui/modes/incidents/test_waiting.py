@@ -26,13 +26,13 @@ ANOTHER = replace(
     ASKING,
     incident=build_incident_details(find_entry("lock-leak-crash")),
     runs={},
-    running_sides=(),
+    running_variants=(),
     background_view=ASKING,
 )
 
 
 def heading(bench: Bench, width: int) -> str:
-    view = bench.store.get(IncidentView)
+    view = bench.store.mode_view(IncidentView)
     rows = (
         title.rows(healthy(), bench.ui, width, 1)
         if MODES.current(bench.ui).name == "lab"
@@ -70,7 +70,7 @@ def test_entering_from_the_lab_shows_the_prompt() -> None:
     """The title says that 5 opens the prompt. Within the catalog, the cursor stays where it was."""
     bench = Bench(screen="live", slug="lock-leak-crash")
     bench.incident_keys.publish(ANOTHER)
-    assert (bench.press("5").ui.of(IncidentState).slug, bench.ui.screen) == (SLUG, "run")
+    assert (bench.press("5").ui.mode_state(IncidentState).slug, bench.ui.screen) == (SLUG, "run")
     assert bench.press("5").ui.screen == "incidents"
     bench.store.ui = ui_state(screen="run", slug="lock-leak-crash")
-    assert bench.press("escape").ui.of(IncidentState).slug == "lock-leak-crash"
+    assert bench.press("escape").ui.mode_state(IncidentState).slug == "lock-leak-crash"

@@ -61,7 +61,7 @@ class Bench:
         self.dashboard = RecordingDashboard()
         context = build_context(self.store, self.dashboard, session=session)
         self.keyboard = Keyboard(context)
-        self.lab = context.controller(LabMode)
+        self.lab = context.controller_for_class(LabMode)
 
     def press(self, *keys: str) -> RecordingDashboard:
         for key in keys:
@@ -179,7 +179,7 @@ def test_every_action_has_a_handler(action: Action) -> None:
     bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
     bench.store.dispatch(StateChanged(LabState(observer_node="n2")))  # so that `auto-pair` has a selection to clear
     view, ui = bench.store.view, bench.store.ui
-    bench.keyboard.do(action.name)
+    bench.keyboard.run_action(action.name)
     dashboard = bench.dashboard
     assert (
         dashboard.sent
@@ -311,7 +311,7 @@ def test_observer_sends_no_commands() -> None:
 
 def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
     bench = Bench(screen="faults")
-    bench.store.feed(
+    bench.store.apply_events(
         (*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5")))
     )
     assert bench.press("h", "down", "h", "down", "h").sent == ["heal 2", "heal 1", "heal 1"]
@@ -322,7 +322,7 @@ def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:
     bench.press("k")
     assert bench.store.ui.prompt is not None
     bench.press("k")
-    assert (bench.store.ui.prompt, bench.store.ui.of(LabState).selected_node) == (None, "n2")
+    assert (bench.store.ui.prompt, bench.store.ui.mode_state(LabState).selected_node) == (None, "n2")
 
 
 def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:

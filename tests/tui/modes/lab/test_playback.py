@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.outline import SearchMatches
 from tests.tui.builders import MODES
 from tests.tui.fake_session import FakePlayback
@@ -36,7 +36,7 @@ def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
         lab(5, 5),
         *up(5),
         *cut(ZERO + 9 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")),
-        Heartbeat(ZERO + 12 * SECOND, 1),
+        SupervisorTick(ZERO + 12 * SECOND, 1),
     ]
     playback = FakePlayback(story)
     bench = Bench(playback.initial, playback, mode="REPLAY", observer=True, paused=True)
@@ -122,8 +122,8 @@ def test_filter_searches_whole_recording() -> None:
     assert not keys.poll()
     bench.press("slash", *"n3 up", "enter")
     assert keys.poll()
-    assert keys.position.hits == SearchMatches((3_000_000,), 1, is_complete=True)
+    assert keys.position.matches == SearchMatches((3_000_000,), 1, is_complete=True)
     assert not keys.poll(), "all is found"
     bench.press("slash", "escape")
     assert keys.poll()
-    assert keys.position.hits is None
+    assert keys.position.matches is None

@@ -37,7 +37,7 @@ def test_prompt_shows_the_value_that_the_lab_reports() -> None:
     bench = Bench(view_of([]))
     bench.press("s", "right")
     assert "[8]" in bench.store.ui.prompt.label
-    bench.store.jump(view_of([tuned(100, threshold=9.5)]))
+    bench.store.replace_cluster_view(view_of([tuned(100, threshold=9.5)]))
     assert " 8 [9.5] 12 " in bench.store.ui.prompt.label
 
 
@@ -63,7 +63,7 @@ def test_keys_select_the_pair_and_the_peer_is_the_fault_target() -> None:
     assert pairs == [("n1", "n2"), ("n2", "n3"), ("n1", "n3"), ("n2", "n3")]
     bench.press("g", "enter", "a")
     assert bench.dashboard.sent == ["pause n3 3s"]
-    assert not bench.store.ui.of(LabState).observer_node
+    assert not bench.store.ui.mode_state(LabState).observer_node
 
 
 def test_undo_names_the_newer_of_tuning_and_fault() -> None:
@@ -89,7 +89,7 @@ def test_narrator_explains_a_tuning_for_a_few_seconds(values: dict[str, object],
     now_ms = (view.now_us - at(0)) // MS
     view = fold_all(view, [tuned(now_ms, **values)])
     assert narrator.current_sentence(view)[0].endswith(effect)
-    assert effect not in narrator.current_sentence(fold_all(view, [e.Heartbeat(at(now_ms + 6000), 0)]))[0]
+    assert effect not in narrator.current_sentence(fold_all(view, [e.SupervisorTick(at(now_ms + 6000), 0)]))[0]
 
 
 def test_newer_fault_replaces_the_narration_of_a_tuning() -> None:

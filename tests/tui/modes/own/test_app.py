@@ -8,10 +8,10 @@ from contextlib import asynccontextmanager
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.traffic import DELIVERED, HELD
+from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
@@ -19,14 +19,14 @@ from tui.app import FaultlineApp
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.commands import with_message_id
-from tui.modes.registry import load_own_modes
+from tui.modes.registry import load_user_node_modes
 from tui.shell.help_entries import help_entries
 from tui.state import UiState
 
 
 class OwnSession(FakeSession):
     async def submit(self, text):
-        parse(text, OWN_LAB)
+        parse(text, USER_NODE_LAB)
         self.submitted.append(text)
         return len(self.submitted)
 
@@ -82,7 +82,7 @@ async def test_fault_keys_and_completion_use_node_ids_from_n0():
 
 
 def test_keys_tabs_and_commands_of_the_built_in_nodes_are_not_offered():
-    modes = load_own_modes()
+    modes = load_user_node_modes()
     assert [tab.key for tab in modes.tabs] == ["1", "4", "6"]
     assert [key for key in ("2", "3", "5", "7", "c", "t", "s", "n", "R") if modes.for_key(key, UiState())] == []
     assert help_entries(modes, UiState(), "skew") == []
@@ -93,7 +93,7 @@ async def test_failed_start_quits_without_a_dialog():
     lab = SampleLab()
     async with dashboard(lab.view) as user:
         assert user.app.return_code is None
-        user.app.store.feed((traffic.PhaseChanged(lab.tick(), traffic.FAILED, "n0 exited"),))
+        user.app.store.feed((traffic.PhaseChanged(lab.tick(), traffic.PHASE_FAILED, "n0 exited"),))
         assert user.app.return_code == 0
 
 
@@ -133,14 +133,14 @@ async def test_lost_value_is_found_and_traced_to_the_partition():
 
 async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():
     lab = SampleLab()
-    first, second = (lab.send("n0", "n1", {"type": "vote", "term": term}, HELD) for term in (1, 2))
+    first, second = (lab.send("n0", "n1", {"type": "vote", "term": term}, MESSAGE_HELD) for term in (1, 2))
     lab.add(traffic.TrafficCounted(lab.tick()))
     async with dashboard(lab.view) as user:
         await user.press("4")
         await user.until(lambda: user.selected == first)
         await user.press("right")
         lab.send("n1", "n2", {"type": "ping"})
-        user.session.emit(traffic.Intervened(lab.now_us, "hold vote", "me"), lab.events[-1])
+        user.session.emit(traffic.MessagesManipulated(lab.now_us, "hold vote", "me"), lab.events[-1])
         await user.until(lambda: "ping" in user.text("diagram"))
         assert user.selected == second
         assert "r Deliver" in user.text("keys")
@@ -149,11 +149,13 @@ async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():
             *("edit m2 term=7", "delay m2 500ms", "dup m2", "drop m2", "deliver m2", "deliver all", "step"),
             "break on vote from n0 to n1",
         ]
-        user.session.emit(traffic.Intervened(lab.now_us, "deliver m2", "me"), lab.change(second, DELIVERED))
+        user.session.emit(
+            traffic.MessagesManipulated(lab.now_us, "deliver m2", "me"), lab.change(second, MESSAGE_DELIVERED)
+        )
         await user.until(lambda: user.selected == first)
-        lab.change(first, DELIVERED)
+        lab.change(first, MESSAGE_DELIVERED)
         lab.send("n1", "n2", {"type": "pong"})
-        user.session.emit(traffic.Intervened(lab.now_us, "deliver m1", "me"), *lab.events[-2:])
+        user.session.emit(traffic.MessagesManipulated(lab.now_us, "deliver m1", "me"), *lab.events[-2:])
         await user.until(lambda: "pong" in user.text("diagram"))
         assert user.selected == first
         await user.press("d")

@@ -10,14 +10,14 @@ from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted, 
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
 from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.lab.state import LabState
-from tui.modes.own.mode import OwnMode
+from tui.modes.own.mode import UserNodeMode
 from tui.modes.own.panes import checker, links, narrator, nodes, stderr
 from tui.modes.own.view import describe_verdict
-from tui.modes.registry import load_own_modes
+from tui.modes.registry import load_user_node_modes
 from tui.state import UiState
 from tui.widgets.drawing.spans import width_of
 
-UI = UiState().updated(LabState(selected_node="n0"))
+UI = UiState().with_mode_state(LabState(selected_node="n0"))
 
 
 def link(source, target, *, dropped_per_s=0.0, held=0):
@@ -96,9 +96,9 @@ def test_narrator_names_a_node_that_stopped_reading_and_gives_observers_no_comma
     assert "Press" not in joined_text(narrator.rows(view, UiState(observer=True), 80, 2))
 
 
-@pytest.mark.parametrize("pane", OwnMode.panes)
+@pytest.mark.parametrize("pane", UserNodeMode.panes)
 def test_pane_fits_its_size(pane):
-    rows_of = load_own_modes().load_selector(pane)
+    rows_of = load_user_node_modes().load_renderer(pane)
     large = SampleLab(tuple(f"n{number}" for number in range(40)))
     for lab in (SampleLab(), split_brain(), lost_broadcast(), large):
         for width, height in ((20, 1), (46, 4), (78, 16), (198, 44)):

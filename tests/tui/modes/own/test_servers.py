@@ -9,7 +9,7 @@ import pytest
 from cluster.commands import parse
 from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import ProcessChanged, RoleReported
-from cluster.telemetry.outline import Chapter, Outline, Position
+from cluster.telemetry.outline import Chapter, Outline, PlaybackProgress
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab
@@ -22,7 +22,7 @@ from tui.app import FaultlineApp
 from tui.cli.announcer import Announcer
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.faults import journal
-from tui.modes.own.mode import OwnTimelineMode
+from tui.modes.own.mode import UserNodeTimelineMode
 from tui.modes.own.servers.mode import ServersMode
 from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
 from tui.modes.own.servers.panes import inspector, links, narrator, table
@@ -112,7 +112,7 @@ def test_event_of_several_servers_counts_them_and_names_them_if_there_is_room(pa
 
 def test_replay_chapters_name_the_servers():
     lab = split_brain()
-    position = Position(0, 1, 1, Outline((Chapter(0, 0, ("n2 wins term 3",)),)))
+    position = PlaybackProgress(0, 1, 1, Outline((Chapter(0, 0, ("n2 wins term 3",)),)))
     named = with_server_names_in_chapters(lab.view, position).outline
     assert named.chapters[0].text == "etcd2 wins term 3"
     assert with_server_names_in_chapters(lab.view, position).outline is named
@@ -149,7 +149,7 @@ def test_only_whole_node_ids_are_replaced_by_names():
 @pytest.mark.parametrize("pane", ["nodes", "links", "checker", "stderr", "narrator", "pulse", "inspector"])
 @pytest.mark.parametrize(("width", "height"), [(1, 1), (20, 3), (58, 8), (118, 30)])
 def test_pane_stays_within_its_size(pane, width, height):
-    rows_of = load_modes_for(sample_servers().view).load_selector(pane)
+    rows_of = load_modes_for(sample_servers().view).load_renderer(pane)
     for view in (EMPTY, split_brain().view, sample_servers(9, "x" * 24).view):
         rows = rows_of(view, UI, width, height)
         assert len(rows) <= height
@@ -157,7 +157,7 @@ def test_pane_stays_within_its_size(pane, width, height):
 
 
 def test_timeline_and_message_faults_are_not_offered():
-    modes = load_modes_for(sample_servers().view, OwnTimelineMode())
+    modes = load_modes_for(sample_servers().view, UserNodeTimelineMode())
     assert [type(mode) for mode in modes.modes] == [ServersMode]
     assert [tab.key for tab in modes.tabs] == ["1", "6"]
     for query in ("hold", "reorder", "skew"):

@@ -38,7 +38,7 @@ def test_history_has_requested_size_and_is_reproducible(load: HistorySpec) -> No
 
 def test_concurrent_history_operations_all_overlap() -> None:
     (own,) = build_operations(read(generate_concurrent_history(20, 1))).by_key.values()
-    assert max(o.invoked_at for o in own) < min(o.returned_at for o in own)
+    assert max(o.invoked_at for o in own) < min(o.effective_by for o in own)
 
 
 def test_report_has_original_and_corrupted_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:

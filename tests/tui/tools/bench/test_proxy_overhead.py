@@ -47,7 +47,7 @@ def test_missing_etcd_is_skipped(monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 def test_only_one_lab_has_proxies() -> None:
     proxied = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
     for spec, has_proxies in ((proxied, True), (without_proxies(proxied), False)):
-        for server in spec.own.servers.servers:
+        for server in spec.user_nodes.servers.servers:
             assert bool(server.proxied) is has_proxies
             assert ("{peer.proxy}" in server.each["member"].text) is has_proxies
 

@@ -26,7 +26,7 @@ def test_report_has_every_workload_and_target(monkeypatch: pytest.MonkeyPatch) -
 
 
 def test_message_count_excludes_heartbeats_and_lost_messages() -> None:
-    alone = run(Setup(seed=1, steps=3_000, faults=(), calm=True, clients=1, think_us=3_000_000))
+    alone = run(Setup(seed=1, steps=3_000, fault_kinds=(), uniform_environment=True, clients=1, think_us=3_000_000))
     assert alone.messages < alone.heartbeats // 4
     assert 0 < alone.client_messages < alone.messages
     cut = run(Setup(seed=1, steps=3_000, schedule=("at 0.001 cut n1 | n2 | n3 | n4 | n5 for 1000s",), clients=1))
@@ -34,7 +34,7 @@ def test_message_count_excludes_heartbeats_and_lost_messages() -> None:
 
 
 def test_run_with_violation_fails_benchmark(monkeypatch: pytest.MonkeyPatch) -> None:
-    broken = Setup(seed=0, steps=3_000, mistakes=("apply_before_commit",))
+    broken = Setup(seed=0, steps=3_000, injected_bugs=("apply_before_commit",))
     monkeypatch.setattr(sim, "WORKLOADS", {"as drawn": broken, "busy": broken})
     with pytest.raises(FaultlineError, match="did not pass its checks"):
         sim.measure(lambda line: None, seeds=1, rounds=1, millions=0)

@@ -12,7 +12,7 @@ from tui.tools.screenshots.catalog import RUNS, SHOTS
 from tui.tools.screenshots.conditions import view_when
 
 NOW = sample.ZERO
-BEATS = [e.Heartbeat(NOW + second * SECOND, 1) for second in range(10)]
+BEATS = [e.SupervisorTick(NOW + second * SECOND, 1) for second in range(10)]
 
 
 def test_delay_starts_when_condition_first_holds() -> None:
@@ -34,7 +34,7 @@ def test_stale_leader_needs_newer_leader_and_paused_node() -> None:
 
 
 def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
-    view = fold_all(sample.healthy(), [e.Heartbeat(NOW + half * SECOND // 2, 1) for half in range(400)])
+    view = fold_all(sample.healthy(), [e.SupervisorTick(NOW + half * SECOND // 2, 1) for half in range(400)])
     assert conditions.is_healthy(view)
     assert not conditions.is_healthy(sample.healthy())
     assert not conditions.is_healthy(fold(view, e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL")))

@@ -97,7 +97,7 @@ async def test_host_resumes_for_an_absent_instructor(drill: SteppedDrill) -> Non
     drill.shared.instruct(INSTRUCTOR, "pause", print)
     assert drill.shared.view.is_paused
     prompt.execute("resume")
-    assert not drill.session.is_held
+    assert not drill.session.is_paused
 
 
 async def test_quitting_a_running_drill_needs_two_requests_in_a_row(drill: SteppedDrill) -> None:

@@ -79,7 +79,7 @@ def take_effects(drill: SteppedDrill) -> set[str]:
     effects = {record.action.verb for record in session.actions[1:]}
     effects |= {f"instructor {remark.kind}" for remark in session.remarks}
     effects |= {"inject"} if session.driver._queued_injections else set()
-    effects |= {"pause"} if session.is_held else set()
+    effects |= {"pause"} if session.is_paused else set()
     if effects:
         del session.actions[1:], session.remarks[:], session.driver._queued_injections[:]
         session.set_paused(False)
@@ -98,11 +98,11 @@ def press_and_confirm(console: BrowserConsole, key: str) -> None:
     if console.store.ui.prompt is not None:
         console.press("paste", "pause w1 1s")
     elif selecting := {"mitigate": "right", "diagnose": "down", "severity": "down"}.get(
-        console.store.ui.of(DrillState).dialog
+        console.store.ui.mode_state(DrillState).dialog
     ):
         console.press(selecting)
     for confirming in ("enter", "enter"):
-        if console.store.ui.prompt is not None or console.store.ui.of(DrillState).dialog:
+        if console.store.ui.prompt is not None or console.store.ui.mode_state(DrillState).dialog:
             console.press(confirming)
 
 
@@ -192,7 +192,7 @@ async def test_no_typed_command_has_an_effect_outside_the_role(drill: SteppedDri
             press(console, ":")
             console.press("paste", line)
             console.press("enter")
-            assert member == ANN or console.store.ui.of(DrillState).dialog not in ("severity", "resolve"), line
+            assert member == ANN or console.store.ui.mode_state(DrillState).dialog not in ("severity", "resolve"), line
             typed |= take_effects(drill)
             for execute in (handle.execute, lambda text: drill.shared.instruct(member, text, print)):
                 try:

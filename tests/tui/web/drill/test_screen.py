@@ -84,7 +84,7 @@ async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(
     press(console, "up")
     assert text_of(console) != end
     press(console, "escape")
-    assert (console.store.ui.of(TeamState).overlay, console.watched) == ("watch", BOB.name)
+    assert (console.store.ui.mode_state(TeamState).overlay, console.watched) == ("watch", BOB.name)
 
 
 async def test_responder_is_not_advised_to_use_the_commanders_keys(drill: SteppedDrill) -> None:

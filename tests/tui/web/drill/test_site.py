@@ -123,7 +123,7 @@ async def test_instructor_watches_pauses_and_hints(drill: SteppedDrill) -> None:
     drill.shared.run.update_view()
     assert drill.shared.view.page_age_s < paged_s + 50  # closing the tab has not restarted the scoring clock
     drill.site.revoke(INSTRUCTOR)
-    assert not drill.session.is_held
+    assert not drill.session.is_paused
 
 
 async def test_only_the_instructor_sees_the_result_of_an_injection(drill: SteppedDrill, tmp_path: Path) -> None:

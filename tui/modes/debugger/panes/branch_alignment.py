@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from cluster.causes.diagram_rows import FOLD, NOTE, ROW_SPAN_MAX_US, DiagramRow
+from cluster.causes.diagram_rows import FOLD, LOCAL_EVENT, ROW_SPAN_MAX_US, DiagramRow
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
@@ -57,7 +57,7 @@ def _is_same_event(left_row: DiagramRow, right_row: DiagramRow) -> bool:
 
 def _event_key(row: DiagramRow) -> tuple[object, ...]:
     """Return a key that is equal for rows that show the same event in different branches."""
-    if not row.turns or row.kind in (FOLD, NOTE):
+    if not row.turns or row.kind in (FOLD, LOCAL_EVENT):
         return row.kind, row.turns[0].node if row.turns else len(row.messages)
     first = row.turns[0]
     return first.input_kind, first.node if first.input_kind.endswith("Response") else first.sender

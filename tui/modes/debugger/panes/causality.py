@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from itertools import islice
 
-from cluster.causes.diagram_rows import FAULT, FOLD, LOSS, NOTE, DiagramRow
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
@@ -41,7 +41,7 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 def _chain_of_row(branch: Branch, row: DiagramRow, message_id: int) -> tuple[Reason, ...]:
     """Return the causal chain of one message in `row`, or of the row's main event if `message_id` is 0."""
-    if row.kind in (FAULT, FOLD):
+    if row.kind in (EXTERNAL_EVENT, FOLD):
         return ()  # a fault has no cause inside the cluster
     turn = selection.main_turn(row, message_id)
     if row.kind == LOSS or turn is None:
@@ -72,7 +72,7 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
         else:
             message = row.messages[0] if row.messages else 0
         chain = _chain_of_row(view.branch, row, message)
-        found = [one for one in chain[1:] if one.message in folded_messages]
+        found = [one for one in chain[1:] if one.message_id in folded_messages]
         if found:
             return max(found, key=lambda one: one.step)
     return None
@@ -83,7 +83,7 @@ def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
     row = selection.selected_row(view, ui)
     turn = (
         None
-        if row is None or row.kind in (FAULT, FOLD, LOSS)
+        if row is None or row.kind in (EXTERNAL_EVENT, FOLD, LOSS)
         else selection.main_turn(row, selection.selected_message(view, ui))
     )
     if turn is not None:
@@ -94,7 +94,11 @@ def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
     selected_step = selection.selected_step(view, ui)
     message = selection.selected_message(view, ui)
     return next(
-        (reason for reason in causal_chain(view, ui)[1:] if reason.step < selected_step and reason.message != message),
+        (
+            reason
+            for reason in causal_chain(view, ui)[1:]
+            if reason.step < selected_step and reason.message_id != message
+        ),
         None,
     )
 
@@ -106,11 +110,11 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     chain = causal_chain(view, ui)
     # The chain of a vote may omit the vote request, so look it up separately.
     indexes = [
-        selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message))
+        selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message_id))
         for reason in chain
     ]
     for reason in chain[1:]:
-        index = selection.row_index_of_message(branch, opened, reason.message)
+        index = selection.row_index_of_message(branch, opened, reason.message_id)
         indexes.append(selection.row_index_of_step(branch, opened, reason.step) if index is None else index)
     return frozenset([index for index in indexes if index is not None]) - {selection.selected_index(view, ui)}
 
@@ -131,7 +135,7 @@ def effect_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     the messages that the node sent in response.
     """
     row = selection.selected_row(view, ui)
-    if row is not None and row.kind == FAULT:
+    if row is not None and row.kind == EXTERNAL_EVENT:
         return _effects_of_fault(
             view.branch, selection.debugger_state(ui).expanded_folds, selection.selected_index(view, ui)
         )
@@ -155,7 +159,7 @@ def _effects_of_fault(branch: Branch, expanded_folds: selection.ExpandedFolds, r
         [
             at
             for at, row in later
-            if row.kind == NOTE and any(why.step in steps for why in _chain_of_row(branch, row, 0)[1:])
+            if row.kind == LOCAL_EVENT and any(why.step in steps for why in _chain_of_row(branch, row, 0)[1:])
         ]
     )
 
@@ -164,7 +168,7 @@ def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
     """Yield the IDs of the messages that `turn` sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     for explainer in trace.protocols.explainers:
-        yield from explainer.find_later_messages(trace, turn)
+        yield from explainer.find_deferred_messages(trace, turn)
     if turn.writes:
         later = islice(
             (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node),

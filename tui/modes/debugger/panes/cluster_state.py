@@ -74,5 +74,5 @@ def _describe_commit_index(branch: Branch, step: int) -> str:
     commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:
         return "nothing committed"
-    term = trace.index(LogReplay).state_at(node, step).term_at(commit)
+    term = trace.protocol_index(LogReplay).state_at(node, step).term_at(commit)
     return f"committed up to entry {commit}{f' (term {term})' if term else ''}"

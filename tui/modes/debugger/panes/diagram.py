@@ -19,7 +19,16 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram_rows import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
+from cluster.causes.diagram_rows import (
+    EXTERNAL_EVENT,
+    FOLD,
+    HELD,
+    LOCAL_EVENT,
+    LOSS,
+    RESPONSES,
+    DiagramRow,
+    is_violation_row,
+)
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan
@@ -173,15 +182,15 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
     line = LineBuffer(width)
     for x in layout.partition_boundaries(row.step):
         line.put(x, "╎", "cut")
-    step_by_node = dict(row.early_role_changes) | {turn.node: turn.step for turn in row.turns}
+    step_by_node = dict(row.lifeline_steps) | {turn.node: turn.step for turn in row.turns}
     for node, x in layout.x_by_node.items():
         step = step_by_node.get(node, row.step if row.kind != FOLD else row.last_step)
         line.put(x, *lifelines.node_at_step(trace, node, step).lifeline)
-    if row.kind == FAULT:  # faults, process changes and invariant violations
+    if row.kind == EXTERNAL_EVENT:  # faults, process changes and invariant violations
         _draw_fault(line, trace, row, width)
     elif row.kind == FOLD:
         _draw_fold(line, trace, row, layout, width)
-    elif row.kind == NOTE:  # a state change that no message triggered
+    elif row.kind == LOCAL_EVENT:  # a state change that no message triggered
         _draw_note(line, row.turns[0], layout, width)
     elif row.kind == HELD and len(row.messages) > 1:  # messages held at a breakpoint
         _draw_held_queue(line, trace, row, layout, selected_message, width)
@@ -199,14 +208,16 @@ def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) 
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
     label = f" {labels.describe_external_events(row.events)} "
     text_width = width - _GUTTER_WIDTH - 3
-    if len(label) > text_width and trace.protocols.is_observed:  # the evidence lists values, and half of one misleads
+    if (
+        len(label) > text_width and trace.protocols.has_user_nodes
+    ):  # the evidence lists values, and half of one misleads
         label = f"{label[: text_width - 2].rpartition(' ')[0]} … "
     line.put(_GUTTER_WIDTH + 2, label[:text_width], style)
 
 
 def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int) -> None:
     first = min(layout.x_by_node.values()) + 2
-    text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.is_observed), width - first - 5)
+    text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.has_user_nodes), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
@@ -271,7 +282,7 @@ def _draw_messages(
     drawable = [sent for sent in sent_messages if sent.sender in layout.x_by_node and sent.receiver in layout.x_by_node]
     drawable.sort(key=lambda sent: -abs(layout.x_by_node[sent.receiver] - layout.x_by_node[sent.sender]))
     late = find_late_votes(row)
-    endpoints = {sent.sender if row.kind == GATHER else sent.receiver for sent in drawable}
+    endpoints = {sent.sender if row.kind == RESPONSES else sent.receiver for sent in drawable}
     for sent in drawable:
         if sent.number == selected_message:
             style = "marked"
@@ -336,7 +347,7 @@ def _draw_message(
 def find_late_votes(row: DiagramRow) -> frozenset[int]:
     """Return the message IDs of the votes that arrived after the election was decided."""
     decided = next((index for index, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
-    return frozenset(row.messages[decided + 1 :]) if row.kind == GATHER else frozenset()
+    return frozenset(row.messages[decided + 1 :]) if row.kind == RESPONSES else frozenset()
 
 
 def _draw_outcomes(

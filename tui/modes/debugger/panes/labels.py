@@ -200,7 +200,9 @@ def state_change_labels(turn: Turn) -> tuple[str, ...]:
 def describe_role_change_reason(turn: Turn) -> str:
     """Describe why a node changed its role or leader in `turn`, or return "" if it did not."""
     reports = [report for report in turn.reports if isinstance(report, RoleChanged)]
-    return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
+    return "; ".join(
+        [report.cause_text if report.cause is None else describe_role_change(report.cause) for report in reports]
+    )
 
 
 def describe_vote_reason(trace: RunTrace, sent: SentMessage) -> str:

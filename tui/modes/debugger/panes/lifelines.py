@@ -143,7 +143,7 @@ def _place_columns(
 
 def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term after `step`."""
-    if trace.protocols.is_observed and not is_node(node):
+    if trace.protocols.has_user_nodes and not is_node(node):
         return NodeAtStep("observer", 0)  # the clients, or a service
     term = int(trace.value(node, "term", step) or 0)
     process = trace.process_state(node, step)
@@ -177,7 +177,7 @@ def render_headings(
             else ("?", "dim")
         )
         term = state.term if traced else "?"
-        if trace.protocols.is_observed:
+        if trace.protocols.has_user_nodes:
             labels.append(_render_user_node_heading(node, x, state, (glyph, style), layout.spacing, width))
             continue
         if in_full:

@@ -1,6 +1,6 @@
 """Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command.
 
-Each match is a `Hit`. A branch is the original run or an alternative continuation of it, and its trace is its list of
+Each match is a `Match`. A branch is the original run or an alternative continuation of it, and its trace is its list of
 events.
 """
 
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from cluster.causes import debug_commands
-from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.patterns import Match, Pattern, find_matches
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -18,14 +18,14 @@ from tui.modes.debugger.view import Branch
 
 
 @lru_cache(maxsize=8)
-def find_matches(branch: Branch, pattern_text: str) -> tuple[Hit, ...]:
+def search_branch(branch: Branch, pattern_text: str) -> tuple[Match, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
     pattern = debug_commands.parse_pattern_line(pattern_text, branch.trace.protocols)
-    if not branch.trace.protocols.is_observed:
-        return tuple(find_hits(branch.trace, pattern, 0))
+    if not branch.trace.protocols.has_user_nodes:
+        return tuple(find_matches(branch.trace, pattern, 0))
     search = _cached_progress(branch.trace, pattern)
     search.hits += [
-        hit for hit in find_hits(branch.trace, pattern, search.steps_searched) if hit.step <= branch.step_count
+        hit for hit in find_matches(branch.trace, pattern, search.steps_searched) if hit.step <= branch.step_count
     ]
     search.steps_searched = max(search.steps_searched, branch.step_count)
     return tuple(search.hits)
@@ -39,7 +39,7 @@ class _SearchProgress:
     """
 
     steps_searched: int = 0
-    hits: list[Hit] = field(default_factory=list)
+    hits: list[Match] = field(default_factory=list)
 
 
 @lru_cache(maxsize=2)
@@ -50,14 +50,14 @@ def _cached_progress(trace: RunTrace, pattern: Pattern) -> _SearchProgress:
 def match_times(branch: Branch, pattern_text: str) -> frozenset[Micros]:
     """Return the times of the matches, or an empty set for an invalid pattern."""
     try:
-        return frozenset([_time_of_hit(branch, hit) for hit in find_matches(branch, pattern_text)])
+        return frozenset([_time_of_hit(branch, hit) for hit in search_branch(branch, pattern_text)])
     except UsageError:
         return frozenset()
 
 
-def _time_of_hit(branch: Branch, hit: Hit) -> Micros:
+def _time_of_hit(branch: Branch, hit: Match) -> Micros:
     trace = branch.trace
-    message_record = trace.find_message(hit.message)
+    message_record = trace.find_message(hit.message_id)
     end = None if message_record is None else message_record.received or message_record.lost
     if end is not None:
         return end.at_us

@@ -19,7 +19,7 @@ from cluster.causes.descriptions import (
     describe_sent_messages,
     format_seconds,
 )
-from cluster.causes.diagram_rows import FAULT, FOLD, count_messages
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.raft.messages import RequestVoteResponse
@@ -54,7 +54,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     trace = view.branch.trace
     if row is None:
         return
-    if row.kind == FAULT:
+    if row.kind == EXTERNAL_EVENT:
         for external_event in row.events:
             yield from wrap_to_rows(describe_external_event(external_event), width, "text")
         return

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Final
 
 from cluster.causes.descriptions import describe_effects, describe_input, describe_loss
-from cluster.causes.diagram_rows import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, LOSS, DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.descriptions import describe_membership_change
@@ -32,8 +32,8 @@ from cluster.telemetry.input_kinds import (
     PRE_VOTE,
     PRE_VOTE_RESPONSE,
     REQUEST_VOTE,
+    RESUMED,
     VOTE_RESPONSE,
-    WAKE,
 )
 from cluster.telemetry.turns import SentMessage
 from tui.modes.debugger.panes import labels, selection
@@ -66,11 +66,11 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
-    if row.kind == FAULT:
+    if row.kind == EXTERNAL_EVENT:
         return f"{labels.describe_external_events(row.events)}.{'' if row.step else _INTRODUCTION}"
     if row.kind == FOLD:
         return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."
-    if row.kind == NOTE:
+    if row.kind == LOCAL_EVENT:
         return _explain_local_event(row)
     sent = [
         message_record.sent for number in row.messages if (message_record := trace.find_message(number)) is not None
@@ -153,7 +153,7 @@ def _explain_local_event(row: DiagramRow) -> str:
     """Explain a state change that no message triggered, such as an election timeout."""
     turn = row.turns[0]
     role = turn.change("role")
-    if turn.input_kind == WAKE:
+    if turn.input_kind == RESUMED:
         return f"{describe_input(PROTOCOLS, turn)}. Its timers may have expired during the pause."
     text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
     if role is None and any(verdict.convicted for verdict in reports_of(turn, VerdictChanged)):

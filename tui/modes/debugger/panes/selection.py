@@ -102,7 +102,7 @@ def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramR
 
 
 def debugger_state(ui: UiState) -> DebuggerState:
-    return ui.of(DebuggerState)
+    return ui.mode_state(DebuggerState)
 
 
 def visible_rows(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:

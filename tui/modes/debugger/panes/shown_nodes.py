@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import Final
 
 from cluster.commands import parse
-from cluster.commands.dialect import OWN_LAB
+from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.verbs.network import Isolate, Partition
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import MembershipChanged
@@ -94,7 +94,7 @@ def find_partitions(branch: Branch) -> tuple[PartitionSides, ...]:
 def _parse_sides(command: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], ...]:
     """Parse a recorded fault command and return its partition sides, or () if it is not a partition."""
     try:
-        fault = parse(command, OWN_LAB)  # accepts n0, and every partition of a built-in lab
+        fault = parse(command, USER_NODE_LAB)  # accepts n0, and every partition of a built-in lab
     except UsageError:
         return ()
     if isinstance(fault, Isolate):

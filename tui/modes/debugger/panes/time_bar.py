@@ -41,7 +41,7 @@ def _draw_bar(branch: Branch, width: int, pattern_text: str) -> tuple[Span, ...]
     }
     leads = [(steps[step], _highest_term_with_leader(branch, step)) for step in sorted(steps)]
     # Many user-supplied protocols have no leader, or no terms.
-    has_terms = not trace.protocols.is_observed or any(term for _, term in leads)
+    has_terms = not trace.protocols.has_user_nodes or any(term for _, term in leads)
     leaderless = ("▒", "warn") if has_terms else ("─", "line")
     line: list[Span] = [leaderless] * width
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]

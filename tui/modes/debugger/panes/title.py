@@ -17,7 +17,7 @@ _PROGRAM_NAME_WIDTH_MIN = 140
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, omitting the parts that do not fit."""
-    state = ui.of(DebuggerState)
+    state = ui.mode_state(DebuggerState)
     branch = view.branch
     at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns

@@ -65,10 +65,10 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
 
 def _impact_from_counters(run: RunView) -> Impact | None:
     """Return a provisional impact from the first whole-number counter that has a `bad` condition, or None."""
-    for counter, cell in zip(run.view.counter, run.counters, strict=True):
-        match = _WHOLE_NUMBER.match(format_cell(cell.compared))
+    for counter, cell in zip(run.view_spec.counters, run.counters, strict=True):
+        match = _WHOLE_NUMBER.match(format_cell(cell.value_to_rate))
         if counter.bad and match is not None:
-            style = "warn" if rate_value(counter, cell.compared) is Rating.BAD else "text"
+            style = "warn" if rate_value(counter, cell.value_to_rate) is Rating.BAD else "text"
             return Impact(
                 int(match["number"]),
                 f"{match['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
@@ -88,11 +88,15 @@ def _impact_from_rows(run: RunView) -> Impact | None:
 
     Return None if the table is empty or has no condition for wrong values.
     """
-    tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
+    tested = [
+        i for i, column in enumerate(run.view_spec.columns) if (column.bad or column.same_as) and not column.strip
+    ]
     if not (tested and run.rows):
         return None
     affected = sum(any(rate_cell(run, name, i) is Rating.BAD for i in tested) for name in run.rows)
-    return Impact(affected, f"of {len(run.rows)} {run.view.title or 'rows'} affected", "warn" if affected else "text")
+    return Impact(
+        affected, f"of {len(run.rows)} {run.view_spec.title or 'rows'} affected", "warn" if affected else "text"
+    )
 
 
 def recording_label(run_dir: str) -> str:
@@ -111,7 +115,9 @@ def render_impact(view: IncidentView, variant: str) -> list[list[Span]]:
         status = run.outcome.verdict  # the violation count is shown below
     elif run is not None and run.phase == "running" and not run.lost_reason:
         status, style = ("FROZEN", "warn") if run.frozen_ns else ("running", style)  # omit the elapsed time
-    demo_counter = view.incident.demo.counter if view.incident is not None and view.incident.demo is not None else None
+    demo_counter = (
+        view.incident.demo.headline_number if view.incident is not None and view.incident.demo is not None else None
+    )
     impact = measure_impact(run, demo_counter) if run is not None else None
     heading: list[Span] = [(f"{VARIANT_LABELS[variant]}  ", "heading"), (status, style)]
     if impact is None:

@@ -12,7 +12,7 @@ from scenarios.watch.demo import current_caption
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
-from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
@@ -37,7 +37,7 @@ def _wrap_sentences(sentences: list[str], style: str, width: int, lines_max: int
 
 
 def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
-    demo = ui.of(DemoState)
+    demo = ui.mode_state(DemoState)
     if not demo.slugs or demo.agenda_cursor >= 0 or view.incident is None or view.incident.slug != demo.slug:
         return "", ""
     match demo.step:
@@ -101,9 +101,9 @@ def _compare_results(view: IncidentView) -> Sentence:
         same = "faults" if view.runs[BROKEN].faults else "load"
         violations = count(view.comparable_outcomes[0].violations.count, "violation")
         return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
-    for variant in SIDES:
+    for variant in VARIANTS:
         run = view.runs.get(variant)
         if run is None or not run.is_over:
             return f"The {variant_name(variant)} run has not finished yet.", "dim"
-    broken, fixed = (_describe_run(view, variant) for variant in SIDES)
+    broken, fixed = (_describe_run(view, variant) for variant in VARIANTS)
     return broken if broken[1] == "warn" else fixed

@@ -18,7 +18,7 @@ from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes.run_panel import render_diagram
 from tui.modes.incidents.panes.timeline import DEMO_LEGEND_ENTRIES, render_legend
 from tui.modes.incidents.setting_values import differing_values
-from tui.modes.incidents.state import BROKEN, FIXED, SIDES, IncidentState
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
@@ -32,7 +32,7 @@ Lines = list[Row]
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the current step, or the agenda if it is open."""
-    state = ui.of(DemoState)
+    state = ui.mode_state(DemoState)
     if state.agenda_cursor >= 0:
         return fit(render_agenda(state, width, height), width, height, ascii=ui.ascii)
     if not state.slugs or view.incident is None or view.incident.slug != state.slug:
@@ -103,8 +103,8 @@ def _render_fixed_run_step(
     changed = _render_changed_settings(view, width, "Changed: ")
     numbers = _render_impact_of_both_variants(view, width)
     above = [(), *changed, *numbers] if height > SMALL_PANE_HEIGHT else [*changed, *numbers[1:]]
-    drawn, is_timeline = _draw_runs(view, SIDES, ui, width // 2 - MARGIN_WIDTH - 1, height - len(above))
-    lines = [*above, *_join_two_columns([drawn[variant] for variant in SIDES], width)]
+    drawn, is_timeline = _draw_runs(view, VARIANTS, ui, width // 2 - MARGIN_WIDTH - 1, height - len(above))
+    lines = [*above, *_join_two_columns([drawn[variant] for variant in VARIANTS], width)]
     return _with_legend(lines, width, height) if is_timeline else lines
 
 
@@ -232,7 +232,9 @@ def _draw_runs(
         if variant in view.runs and view.runs[variant].workload_start_ns
     }
     runs = list(started.values())
-    diagrams = [render_diagram(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
+    diagrams = [
+        render_diagram(run, runs, ui.with_mode_fields(IncidentState, process=""), width, height) for run in runs
+    ]
     # A row may use the spare cell to the right of its column.
     shown = [drawn for drawn in diagrams if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
     if is_timeline := len(shown) < len(runs):
@@ -247,7 +249,7 @@ def _with_legend(lines: Lines, width: int, height: int) -> Lines:
 
 def _render_impact_of_both_variants(view: IncidentView, width: int) -> Lines:
     """Render the impact numbers of both runs side by side."""
-    return [(), *_join_two_columns([render_impact(view, variant) for variant in SIDES], width), ()]
+    return [(), *_join_two_columns([render_impact(view, variant) for variant in VARIANTS], width), ()]
 
 
 def _join_two_columns(columns: Sequence[Sequence[Sequence[Span]]], width: int) -> Lines:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.state import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -34,7 +34,7 @@ _NEXT_STEP_TEXTS = {
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording label if there is one."""
-    state = ui.of(DemoState)
+    state = ui.mode_state(DemoState)
     view = hide_runs_during_restart(view, ui)
     current_step = state.step if state.slugs else ""
     steps: list[Span] = [
@@ -51,7 +51,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def hide_runs_during_restart(view: IncidentView, ui: UiState) -> IncidentView:
     """Remove the runs from the view while the demo is stopping them, so that no partial result is displayed."""
-    return replace(view, runs={}) if ui.of(DemoState).is_discarding_runs else view
+    return replace(view, runs={}) if ui.mode_state(DemoState).is_discarding_runs else view
 
 
 def _replay_label(view: IncidentView) -> str:
@@ -69,7 +69,7 @@ def _replay_label(view: IncidentView) -> str:
 def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
     """Render the status row: the step that the `n` key shows next, and whether that step is ready."""
     view = hide_runs_during_restart(view, ui)
-    demo = ui.of(DemoState)
+    demo = ui.mode_state(DemoState)
     if not demo.slugs:
         return ()
     if demo.quit_pending:
@@ -85,10 +85,10 @@ def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
 
 def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:
     """Describe the current run's progress, or whether the next step's run is ready to start."""
-    if demo.step in SIDES:
+    if demo.step in VARIANTS:
         return _describe_run_progress(view, demo.step)
     next_variant = next(
-        (variant for variant in SIDES if DemoState.STEPS.index(variant) == DemoState.STEPS.index(demo.step) + 1), ""
+        (variant for variant in VARIANTS if DemoState.STEPS.index(variant) == DemoState.STEPS.index(demo.step) + 1), ""
     )
     run = view.runs.get(next_variant)
     if not next_variant or (
@@ -97,7 +97,7 @@ def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"
-    if not (next_variant in view.queued_variants and view.running_sides):
+    if not (next_variant in view.queued_variants and view.running_variants):
         return " · starting", "warn"
     return f" · {describe_fixed_run_start(view, brief=True)}", "warn"
 
@@ -111,7 +111,7 @@ def _describe_run_progress(view: IncidentView, variant: str) -> Span:
         return " · this run has finished", "good"
     if run.phase == "ending":
         return " · checking this run's records", "warn"
-    remaining_s = view.remaining_s(variant) if variant in view.running_sides else 0
+    remaining_s = view.remaining_s(variant) if variant in view.running_variants else 0
     return f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn"
 
 

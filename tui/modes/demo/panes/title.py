@@ -14,7 +14,7 @@ TIME_LEFT_WARNING_S = 30
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    demo = ui.of(DemoState)
+    demo = ui.mode_state(DemoState)
     if not demo.slugs:
         return []
     left: list[Span] = [

@@ -31,7 +31,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         status = "last batch "
     else:
         status = f"next batch in {view.next_batch_in_s:.0f} s ({view.batches_max - newest.number} left) "
-    shown_batch = view.shown_batch(ui.of(DrillState).batch)
+    shown_batch = view.shown_batch(ui.mode_state(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):
         is_shown = shown_batch is not None and batch.number == shown_batch.number

@@ -21,7 +21,7 @@ def change_ids(view: DrillView) -> list[str]:
 
 def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     keys = change_ids(view)
     return keys.index(state.selected_item) if state.selected_item in keys else len(keys) - 1
 

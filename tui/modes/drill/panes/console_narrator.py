@@ -40,7 +40,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
     """Return the suggestion and its style. It fits in two rows of 80 columns."""
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     if view.is_rerunning_unmitigated:
         return (
             "One more batch is running without your mitigations, for comparison. The debrief opens when it ends.",
@@ -173,7 +173,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         )
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event and press enter to see its log lines."
-    elif ui.of(DrillState).has_seen_metrics:
+    elif ui.mode_state(DrillState).has_seen_metrics:
         text = "Press tab to check LOG, CHANGES and PROCESSES, or / to search. Press e to pin evidence."
     else:
         presses = (METRICS_PANE - ui.pane) % len(CONSOLE_PANES)

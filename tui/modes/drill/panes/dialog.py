@@ -38,7 +38,7 @@ DIALOG_TITLES = {
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the open dialog, or nothing if no dialog is open."""
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     match state.dialog:
         case "diagnose":
             below = _summary_and_evidence_rows(view, width)

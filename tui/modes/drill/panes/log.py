@@ -65,7 +65,7 @@ def find_matches(view: DrillView, ui: UiState) -> SearchResult:
     """Return the lines that match the current filters."""
     if is_searching_all_batches(ui):
         return _search_all(view, ui.filter)
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     batch = view.shown_batch(state.batch)
     if batch is None:
         return SearchResult(ui.filter)
@@ -76,7 +76,7 @@ def find_matches(view: DrillView, ui: UiState) -> SearchResult:
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     """Return the log lines to list: those that match the filters, plus the selected line."""
     found = find_matches(view, ui).entries
-    selected = ui.of(DrillState).selected_line_copy
+    selected = ui.mode_state(DrillState).selected_line_copy
     if selected is None:
         return found
     index = find_line(found, selected.reference)
@@ -96,7 +96,7 @@ def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
 
 
 def _filter_batch(batch: BatchView, ui: UiState) -> SearchResult:
-    found = batch.observation.search_entries(batch.number, ui.filter, ui.of(DrillState).process_filter)
+    found = batch.observation.search_entries(batch.number, ui.filter, ui.mode_state(DrillState).process_filter)
     return SearchResult(ui.filter, found, {batch.number: len(found)})
 
 
@@ -127,7 +127,7 @@ def _batch_observation(view: DrillView, number: int) -> BatchObservation:
 
 def selected_index(log_entries: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
-    reference = ui.of(DrillState).selected_line_id
+    reference = ui.mode_state(DrillState).selected_line_id
     index = find_line(log_entries, reference) if reference else None
     return len(log_entries) - 1 if index is None else index
 
@@ -243,12 +243,12 @@ def _explain_empty_log(view: DrillView, ui: UiState) -> str:
     if is_searching_all_batches(ui):
         if is_search_pending(view, ui):
             return " Searching…"
-    elif not _batch_observation(view, ui.of(DrillState).batch).lines:
+    elif not _batch_observation(view, ui.mode_state(DrillState).batch).lines:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches
             else " No log lines in this batch yet. Press ← for the previous batch."
         )
-    process = ui.of(DrillState).process_filter
+    process = ui.mode_state(DrillState).process_filter
     prefix = f" No lines from {process}" if process else " No lines"
     return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."

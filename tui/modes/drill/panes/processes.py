@@ -25,7 +25,7 @@ UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
 def displayed_processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
     """Return the processes of the batch shown."""
-    batch = view.shown_batch(ui.of(DrillState).batch)
+    batch = view.shown_batch(ui.mode_state(DrillState).batch)
     return batch.observation.processes if batch is not None else ()
 
 
@@ -35,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_item_index(ui, [process.name for process in observed])
     focused = is_focused(ui, "processes")
-    batch = view.shown_batch(ui.of(DrillState).batch)
+    batch = view.shown_batch(ui.mode_state(DrillState).batch)
     running = batch is not None and batch.state == BatchState.RUNNING
     head: list[Span] = [(" process", "axis")]
     for text, cell in (("state", STATE_OFFSET), ("pid", PID_OFFSET), ("longest silence", GAP_OFFSET)):

@@ -62,24 +62,24 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
 
 def selected_older_batch(view: DrillView, ui: UiState) -> int | None:
     """Return the number of the older batch that the trainee has selected, or None while the newest batch is shown."""
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None
     return shown.number if shown is not None and shown.number != view.batches[-1].number else None
 
 
 def is_log_filtered(ui: UiState) -> bool:
     """Return whether the log is filtered by text or by process."""
-    return bool(ui.filter or ui.of(DrillState).process_filter)
+    return bool(ui.filter or ui.mode_state(DrillState).process_filter)
 
 
 def is_searching_all_batches(ui: UiState) -> bool:
     """Return whether the log shows the matches of a search across the whole drill."""
-    return bool(ui.filter) and ui.of(DrillState).searches_all_batches
+    return bool(ui.filter) and ui.mode_state(DrillState).searches_all_batches
 
 
 def is_focused(ui: UiState, pane: str) -> bool:
     """Return whether a pane of the console has the focus. No pane has it while a dialog is open."""
-    return not ui.of(DrillState).dialog and CONSOLE_PANES[(ui.pane - 1) % len(CONSOLE_PANES)] == pane
+    return not ui.mode_state(DrillState).dialog and CONSOLE_PANES[(ui.pane - 1) % len(CONSOLE_PANES)] == pane
 
 
 def overflow_key(ui: UiState, pane: str) -> str:
@@ -89,5 +89,5 @@ def overflow_key(ui: UiState, pane: str) -> str:
 
 def selected_item_index(ui: UiState, keys: Sequence[str]) -> int:
     """Return the index of the selected row, given the `keys` of a pane's rows. Return 0 if it is not among them."""
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     return keys.index(state.selected_item) if state.selected_item in keys else 0

@@ -15,7 +15,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
     The debrief shows only the result of the last action.
     """
-    state = ui.of(DrillState)
+    state = ui.mode_state(DrillState)
     if view.debrief is not None:
         return fit([((f" {ui.status.text}" if ui.status else "", "dim"),)], width, height, ascii=ui.ascii)
     batch = view.shown_batch(state.batch)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from scenarios.records.outcome import format_incident_number
 from tui.modes.incidents.details import CatalogEntry
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES
-from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
@@ -30,7 +30,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _render_heading(width: int) -> list[Span]:
     spans: list[Span] = [("    incident", "axis")]
     if width >= NAME_WIDTH + 2 * VERDICT_WIDTH:
-        for i, variant in enumerate(SIDES):
+        for i, variant in enumerate(VARIANTS):
             pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
             spans.append((VARIANT_LABELS[variant].lower(), "axis"))
     return spans
@@ -46,7 +46,7 @@ def _render_list(view: IncidentView, ui: UiState, width: int) -> tuple[list[list
         if entry.family != family:
             family = entry.family
             lines.append([(f" {family}", "heading")])
-        is_selected = entry.slug == ui.of(IncidentState).slug
+        is_selected = entry.slug == ui.mode_state(IncidentState).slug
         if is_selected:
             selected_line = len(lines)
         running = (
@@ -64,9 +64,9 @@ def _running_state_by_variant(running_view: IncidentView) -> dict[str, str]:
         variant: "needs input"
         if variant in awaiting_input
         else "running"
-        if variant in running_view.running_sides
+        if variant in running_view.running_variants
         else "queued"
-        for variant in (*running_view.running_sides, *running_view.queued_variants)
+        for variant in (*running_view.running_variants, *running_view.queued_variants)
     }
 
 
@@ -83,7 +83,7 @@ def _render_entry(
     if not entry.implemented:
         pad(spans, NAME_WIDTH)
         return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]
-    for i, variant in enumerate(SIDES):
+    for i, variant in enumerate(VARIANTS):
         pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
         if variant in running_state_by_variant:
             spans.append((running_state_by_variant[variant], "accent"))

@@ -24,7 +24,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     frozen_run = next(
         (
             view.runs[variant]
-            for variant in (ui.of(IncidentState).side, *view.running_sides)
+            for variant in (ui.mode_state(IncidentState).variant, *view.running_variants)
             if variant in view.runs and view.runs[variant].pending_faults
         ),
         None,
@@ -36,7 +36,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
     """Return the text and style for the catalog, a run in progress, or the finished runs."""
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     incident = view.incident
     if ui.screen == "incidents":
         return _describe_catalog_entry(view, ui)
@@ -47,16 +47,16 @@ def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
     if not incident.implemented:
         return f"{incident.slug} is not implemented yet; only its original report is available.", "dim"
     pending = [
-        variant for variant in view.running_sides if variant not in view.runs or view.runs[variant].outcome is None
+        variant for variant in view.running_variants if variant not in view.runs or view.runs[variant].outcome is None
     ]
-    for variant in sorted(pending, key=lambda variant: variant != state.side):
+    for variant in sorted(pending, key=lambda variant: variant != state.variant):
         if variant in view.runs and view.runs[variant].description is not None:
             return describe_progress(view, variant, view.runs[variant])
     if pending or view.queued_variants:
         return "The run is starting.", "dim"
     return (
-        (_describe_next_run(view, incident, state.side), "text")
-        if _has_pending_settings(view, state.side)
+        (_describe_next_run(view, incident, state.variant), "text")
+        if _has_pending_settings(view, state.variant)
         else describe_finished_runs(view, incident, ui)
     )
 
@@ -88,7 +88,7 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, variant: s
 
 def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     """Describe the state or latest result of the incident that is selected in the catalog."""
-    selected = next((entry for entry in view.catalog if entry.slug == ui.of(IncidentState).slug), None)
+    selected = next((entry for entry in view.catalog if entry.slug == ui.mode_state(IncidentState).slug), None)
     if selected is not None and view.awaits_input:
         return f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn"
     if selected is not None and view.is_busy:

@@ -16,7 +16,7 @@ import msgspec
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
-from tui.modes.incidents.panes.values import value_mark
+from tui.modes.incidents.panes.values import cell_mark
 from tui.state import Span, UiState
 
 FILLED_STYLE_SUFFIX = "+caret"  # style modifier: use the color as the background
@@ -61,8 +61,10 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
     names = sorted_row_names(all_runs)
     grid = find_grid_layout(names, width, height)
     assert grid is not None
-    correct = sum(value_mark(run, name, 0)[1] == "good" for name in names)
-    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _render_correct_count(correct, len(names))]]
+    correct = sum(cell_mark(run, name, 0)[1] == "good" for name in names)
+    lines: list[list[Span]] = [
+        [(f" {run.view_spec.columns[0].title} ", "axis"), _render_correct_count(correct, len(names))]
+    ]
     for start in range(0, len(names), grid.cells_per_line):
         block: list[list[Span]] = [[(" ", "")] for _ in range(grid.cell_height)]
         for name in names[start : start + grid.cells_per_line]:
@@ -92,7 +94,7 @@ def _render_cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
     if process is not None and display_state(process, run) in ("down", "paused"):
         shape, process_style = process_glyph(process, run, ascii=ui.ascii)
         return _format_cell_label(name, shape, width), process_style
-    glyph, style = value_mark(run, name, 0)
+    glyph, style = cell_mark(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
     value = format_cell(cell.value) if cell is not None else ""
     if not value:

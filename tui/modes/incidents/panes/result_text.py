@@ -29,7 +29,7 @@ TWO_ROWS_LENGTH = 150
 
 def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: UiState) -> Sentence:
     """Summarize the finished runs and suggest the next key to press."""
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     outcomes = {variant: run.outcome for variant, run in view.runs.items() if run.outcome is not None}
     broken = outcomes.get(BROKEN)
     fixed = outcomes.get(FIXED)
@@ -38,8 +38,8 @@ def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: Ui
         for variant, run in view.runs.items()
         if run.lost_reason
     }
-    if failures and (state.side in failures or not outcomes):
-        return failures.get(state.side, next(iter(failures.values()))), "bad"
+    if failures and (state.variant in failures or not outcomes):
+        return failures.get(state.variant, next(iter(failures.values()))), "bad"
     if broken is None and fixed is None:
         return _first_run_hint(view, incident), "text"
     if view.comparable_outcomes is not None and (sentence := _describe_pair(view, *view.comparable_outcomes)):
@@ -159,7 +159,7 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
 def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
     """Return the violated rules, most frequent first."""
     by_count = sorted(outcome.violations.by_rule, key=lambda rule: -outcome.violations.by_rule[rule])
-    return [rule_display_name(run.view, rule) for rule in by_count]
+    return [rule_display_name(run.view_spec, rule) for rule in by_count]
 
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
@@ -198,7 +198,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
-    unmet = join_names([name for name, met in outcome.conditions().items() if not met], UNMET_CONDITIONS_MAX)
+    unmet = join_names([name for name, met in outcome.labelled_coverage().items() if not met], UNMET_CONDITIONS_MAX)
     if outcome.manual_action_log and (fault_summary := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
         unfinished = replace(run, faults=()).timed_out and not outcome.violations.count

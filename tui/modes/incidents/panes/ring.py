@@ -33,7 +33,7 @@ ANGLE_STEPS = 720
 def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the ring. The area must be at least `MIN_WIDTH` × `MIN_HEIGHT`."""
     canvas = Canvas(width, height)
-    servers = run.view.ring
+    servers = run.view_spec.ring
     middle_x = (width - 1) / 2
     middle_y = (height - 1) / 2
     radius_x = width / 2 - LABEL_WIDTH - 1
@@ -71,7 +71,7 @@ def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 def _arc_owner(run: RunView, primary_index: int) -> int:
     """Return the index of an arc's current owner. `primary_index` is that of the server at the arc's clockwise end."""
-    servers = run.view.ring
+    servers = run.view_spec.ring
     after = [(primary_index + offset) % len(servers) for offset in range(len(servers))]
     # If all servers are removed, the arc keeps its original owner.
     return next((number for number in after if not _is_removed(run, servers[number])), primary_index)
@@ -96,14 +96,14 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position:
         x - len(name) if is_left_half else x + 1,
         y,
         name,
-        "title+cursor" if name == ui.of(IncidentState).process else "title",
+        "title+cursor" if name == ui.mode_state(IncidentState).process else "title",
     )
     canvas.put(x - len(name) - len(gained) if is_left_half else x + len(name) + 1, y, gained, "warn")
 
 
 def _draw_statuses(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
     """Draw the servers' status texts inside the ring, shortening them if they do not fit."""
-    statuses = [status for name in run.view.ring if (status := _render_server_status(run, ui, name, width))]
+    statuses = [status for name in run.view_spec.ring if (status := _render_server_status(run, ui, name, width))]
     max_lines = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
     # Shorten the multi-line texts, starting with the first server's.
     while sum(map(len, statuses)) > max_lines and (

@@ -8,7 +8,7 @@ from __future__ import annotations
 from scenarios.watch.ratings import rate_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.values import (
-    value_mark,
+    cell_mark,
 )
 
 
@@ -64,7 +64,7 @@ def _has_pending_value(run: RunView, row_name: str) -> bool:
     cells = run.rows.get(row_name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
-        for i, column in enumerate(run.view.column)
+        for i, column in enumerate(run.view_spec.columns)
     )
 
 
@@ -72,9 +72,11 @@ def _differs_between_variants(all_runs: list[RunView], row_name: str) -> bool:
     """Return whether both runs have verdicts, and a value in the row is rated differently (bad, neutral or good)."""
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
-    return any(len({rate_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column)))
+    return any(
+        len({rate_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view_spec.columns))
+    )
 
 
 def _has_marked_cell(run: RunView, row_name: str, style: str) -> bool:
     """Return whether any cell in a row has a mark in this style: "bad" for ✖, or "good" for ✓."""
-    return any(value_mark(run, row_name, i)[1] == style for i in run.rows.get(row_name, {}))
+    return any(cell_mark(run, row_name, i)[1] == style for i in run.rows.get(row_name, {}))

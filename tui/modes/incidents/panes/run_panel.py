@@ -15,7 +15,7 @@ from tui.modes.incidents.panes.servers import render_racks
 from tui.modes.incidents.panes.values import (
     counter_mark,
 )
-from tui.modes.incidents.state import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, width_of, wrap_to_rows
@@ -33,14 +33,14 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
         if (
             view.incident is not None
             and view.incident.implemented
-            and variant not in (*view.running_sides, *view.queued_variants)
+            and variant not in (*view.running_variants, *view.queued_variants)
         ):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
         return fit(
             [*lines, *_render_preview(view, variant, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
         )
-    all_runs = [view.runs[other] for other in SIDES if other in view.runs and _has_same_rows(view.runs[other], run)]
-    if run.view.counter:
+    all_runs = [view.runs[other] for other in VARIANTS if other in view.runs and _has_same_rows(view.runs[other], run)]
+    if run.view_spec.counters:
         counters = _render_counters(run)
         if _counters_fit_on_state_line(view, width):
             lines[0] += counters
@@ -48,7 +48,7 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
             # Drop the trailing space, which could truncate the last counter's glyph.
             lines.append([(" ", ""), *_render_counters(run, width - 1)[1:-1]])
     lines += _render_diagram_or_table(run, all_runs, ui, width, height - len(lines))
-    lines += [[(f" {run.view.note}", "dim")]] if run.view.note else []
+    lines += [[(f" {run.view_spec.note}", "dim")]] if run.view_spec.note else []
     lines += curves.render_charts(run, all_runs, width, height - len(lines), ascii=ui.ascii)
     return fit(lines, width, height, ascii=ui.ascii)
 
@@ -84,26 +84,26 @@ def _render_diagram_or_table(run: RunView, all_runs: list[RunView], ui: UiState,
     """Render the incident's diagram or table. If the spec has neither, count the records that the processes wrote."""
     if (diagram := render_diagram(run, all_runs, ui, width, height)) is not None:
         return diagram
-    return render_table(run, all_runs, ui, width, height) if run.view.column else _render_record_counts(run)
+    return render_table(run, all_runs, ui, width, height) if run.view_spec.columns else _render_record_counts(run)
 
 
 def render_diagram(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[Line] | None:
     """Render the diagram that the spec defines. Return None if there is none or it does not fit."""
-    view = run.view
+    view = run.view_spec
     if view.ring and width >= ring.MIN_WIDTH and height >= ring.MIN_HEIGHT:
         return ring.render_ring(run, ui, width, height)
     if view.racks and (width - 1) // len(view.racks) >= RACK_WIDTH_MIN:
         return render_racks(run, ui, width, height)
-    if view.texts and width >= editor_texts.MIN_WIDTH and height > editor_texts.MIN_LINES * max(1, len(run.rows)):
+    if view.diff_column and width >= editor_texts.MIN_WIDTH and height > editor_texts.MIN_LINES * max(1, len(run.rows)):
         return editor_texts.render_editors(run, ui, width, height - bool(view.note))
     for reserved_lines in (
-        (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curve), bool(view.note), 0) if view.cells else ()
+        (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curves), bool(view.note), 0) if view.as_boxes else ()
     ):
         if node_grid.find_grid_layout(node_grid.sorted_row_names(all_runs), width, height - reserved_lines) is not None:
             return node_grid.render_grid(run, all_runs, ui, width, height - reserved_lines)
-    if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
+    if view.as_glyph_grid and width >= tiles.MIN_WIDTH * len(view.columns) and height >= tiles.MIN_HEIGHT:
         return tiles.render_tiles(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
-    if view.column and view.column[-1].strip:
+    if view.columns and view.columns[-1].strip:
         return strips.render_strips(run, width, height - bool(view.note), ui)
     return None
 
@@ -112,7 +112,9 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
     """Return whether the tables of two runs have the same rows, so that their panels can be lined up."""
     if other.description is None or run.description is None:
         return False
-    if not (run.description.initial_row_ids or run.view.rows == "process"):  # row names may depend on the seed
+    if not (
+        run.description.initial_row_ids or run.view_spec.row_field == "process"
+    ):  # row names may depend on the seed
         return other.description.seed == run.description.seed
     return set(other.description.initial_row_ids) == set(run.description.initial_row_ids)
 
@@ -121,7 +123,7 @@ def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
     """Return whether the counters fit on the state line in both panels."""
     runs = {
         variant: view.runs[variant]
-        for variant in SIDES
+        for variant in VARIANTS
         if variant in view.runs and view.runs[variant].description is not None
     }
     # The panels' widths may differ by one cell, so round down to an even width.
@@ -148,11 +150,11 @@ def _render_state_line(view: IncidentView, variant: str) -> Line:
 def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
     """Render the counters, the single values of a whole run. If not all fit, prefer those that can be good or bad."""
     parts: list[Line] = []
-    for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
+    for i, (counter, cell) in enumerate(zip(run.view_spec.counters, run.counters, strict=True)):
         glyph, style = counter_mark(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
         parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
-    kept = columns_that_fit(run.view.counter, [width_of(part) - COLUMN_GAP for part in parts], max_width)
+    kept = columns_that_fit(run.view_spec.counters, [width_of(part) - COLUMN_GAP for part in parts], max_width)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
 
 

@@ -69,7 +69,7 @@ def _describe_state(view: IncidentView, variant: str, progress_format: ProgressF
     if variant in view.queued_variants:
         return "queued", "dim"
     if run is None:
-        return ("starting", "dim") if variant in view.running_sides else ("not run yet", "dim")
+        return ("starting", "dim") if variant in view.running_variants else ("not run yet", "dim")
     if run.outcome is not None:
         return _describe_verdict(run)
     if run.lost_reason:

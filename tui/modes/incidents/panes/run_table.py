@@ -14,11 +14,11 @@ from tui.modes.incidents.panes.row_selection import rows_named_by_violations, se
 from tui.modes.incidents.panes.run_status import process_glyph
 from tui.modes.incidents.panes.servers import describe_activity
 from tui.modes.incidents.panes.values import (
+    cell_mark,
     format_with_gauge,
     is_fault_handled,
-    value_mark,
 )
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.state import Line, Span, UiState
 from tui.widgets.drawing.spans import duration, pad
 
@@ -30,7 +30,7 @@ NAME_WIDTH_MAX = 24
 def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[Line]:
     """Render the table of `run`, aligned with the tables of `all_runs`, the broken and the fixed run."""
     all_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
-    rows_are_processes = run.view.rows == "process"
+    rows_are_processes = run.view_spec.row_field == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
     names = select_rows(all_names, all_runs, max(0, height - 1))
     hidden = len(all_names) - len(names)
@@ -39,12 +39,12 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
     texts = _format_values_by_row(run, names)
     named = rows_named_by_violations(run)
     texts_by_run = [_format_values_by_row(each_run, names) for each_run in all_runs]
-    first_offset = 1 + COLUMN_GAP + min(NAME_WIDTH_MAX, max([len(run.view.title), *map(len, names)], default=0))
+    first_offset = 1 + COLUMN_GAP + min(NAME_WIDTH_MAX, max([len(run.view_spec.title), *map(len, names)], default=0))
     widths = [
         max([len(column.title), *(len(rendered[name][i][0]) for rendered in texts_by_run for name in names)])
-        for i, column in enumerate(run.view.column)
+        for i, column in enumerate(run.view_spec.columns)
     ]
-    columns = columns_that_fit(run.view.column, widths, width - first_offset)
+    columns = columns_that_fit(run.view_spec.columns, widths, width - first_offset)
     offsets = {i: first_offset + sum(widths[other] + COLUMN_GAP for other in columns if other < i) for i in columns}
     lines = [_render_heading(run, offsets)]
     for name in names:
@@ -65,7 +65,7 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
         omitted = f" (additional rows not recorded: {run.omitted_rows})" if run.omitted_rows else ""
         lines.append([(f" {scrolling.describe_hidden_rows(ui, hidden)}{omitted}", "dim")])
     elif hidden or run.omitted_rows:
-        can_zoom = not ui.zoom and ui.pane <= len(SIDES)  # z enlarges the focused pane
+        can_zoom = not ui.zoom and ui.pane <= len(VARIANTS)  # z enlarges the focused pane
         lines.append([(f" … {hidden + run.omitted_rows} more{': z to enlarge' if can_zoom else ''}", "dim")])
     return lines
 
@@ -73,8 +73,10 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
 def _format_values_by_row(run: RunView, row_names: list[str]) -> dict[str, list[Span]]:
     """Map each row name to its formatted values, one per column."""
     now_ns = run.ended_ns or run.now_ns
-    texts = {name: [_format_value(run, name, i, now_ns) for i in range(len(run.view.column))] for name in row_names}
-    for name in row_names if run.view.rows == "process" else ():
+    texts = {
+        name: [_format_value(run, name, i, now_ns) for i in range(len(run.view_spec.columns))] for name in row_names
+    }
+    for name in row_names if run.view_spec.row_field == "process" else ():
         texts[name][0] = describe_activity(run, name) if name in run.processes else texts[name][0]
     return texts
 
@@ -102,18 +104,18 @@ def _truncate_name(name: str) -> str:
 
 def _render_heading(run: RunView, offsets: dict[int, int]) -> Line:
     """Render the table's heading. `offsets` maps the index of each visible column to its position in the line."""
-    spans: list[Span] = [(f" {run.view.title}", "axis")]
+    spans: list[Span] = [(f" {run.view_spec.title}", "axis")]
     for i, offset in offsets.items():
         pad(spans, offset)
-        spans.append((run.view.column[i].title, "axis"))
-    missing = len(run.view.column) - len(offsets)
+        spans.append((run.view_spec.columns[i].title, "axis"))
+    missing = len(run.view_spec.columns) - len(offsets)
     return [*spans, (f"  +{missing}", "dim")] if missing else spans
 
 
 def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -> Span:
     """Render the value in row `row_name` and column `column_index`."""
     cell = run.rows.get(row_name, {}).get(column_index)
-    column = run.view.column[column_index]
+    column = run.view_spec.columns[column_index]
     if cell is None:
         return "·", "faint"
     if column.until:  # such a value is pending until a later record clears it, so show its age
@@ -122,6 +124,6 @@ def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -
             if cell.value is None
             else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
-    glyph, style = value_mark(run, row_name, column_index)
+    glyph, style = cell_mark(run, row_name, column_index)
     glyph += " handled" if is_fault_handled(run, row_name, column_index) else ""
     return f"{format_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style

@@ -22,7 +22,7 @@ RACK_GAP = 1  # blank cells between two racks
 
 def render_racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the rack diagram: one column of server labels per rack, with values below each label if there is room."""
-    servers_by_rack = run.view.racks
+    servers_by_rack = run.view_spec.racks
     rack_width = (width - 1) // len(servers_by_rack)
     servers_max = max(map(len, servers_by_rack.values()))
     lines_per_server = 2 if height > 2 * servers_max else 1
@@ -51,7 +51,7 @@ def _render_values_below_name(run: RunView, name: str) -> list[Span]:
 def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     """Render a server's state glyph, name and current activity."""
     process = run.processes.get(name, ObservedProcess(name))
-    is_selected = name == ui.of(IncidentState).process
+    is_selected = name == ui.mode_state(IncidentState).process
     activity = describe_activity(run, name)
     return [
         process_glyph(process, run, ascii=ui.ascii),
@@ -97,11 +97,11 @@ def _last_start_ns(process: ObservedProcess) -> int:
 def render_server_values(run: RunView, name: str, first_column: int = 1) -> list[list[Span]]:
     """Render a server's non-empty table values from `first_column` on, each after its column title."""
     parts: list[list[Span]] = []
-    for i, column in enumerate(run.view.column):
+    for i, column in enumerate(run.view_spec.columns):
         cell = run.rows.get(name, {}).get(i)
         if i >= first_column and cell is not None and cell.value not in (None, ""):
             # A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
-            parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
+            parts.append([*([] if column.stages else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
     return parts
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, VARIANT_LABELS
 from tui.modes.incidents.setting_values import displayed_values, editable_values
-from tui.modes.incidents.state import SIDES, IncidentState
+from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows
@@ -25,7 +25,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.settings:
         return fit([[(" no settings", "dim")]], width, height)
     selected_index = next(
-        (i for i, setting in enumerate(view.settings) if setting.name == ui.of(IncidentState).setting), 0
+        (i for i, setting in enumerate(view.settings) if setting.name == ui.mode_state(IncidentState).setting), 0
     )
     description = " ".join(view.settings[selected_index].help.split())
     # The description takes priority over the other settings.
@@ -55,7 +55,7 @@ def _column_offsets(view: IncidentView, settings: list[SettingInfo], position_te
     offsets = [
         COLUMN_GAP + max([len(f"setting{position_text}"), *(len(setting.name) for setting in settings)]) + COLUMN_GAP
     ]
-    for variant in SIDES:
+    for variant in VARIANTS:
         offsets.append(
             offsets[-1]
             + max(
@@ -82,7 +82,7 @@ def _display_value(view: IncidentView, variant: str, name: str) -> tuple[str, bo
 
 def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) -> list[Span]:
     spans: list[Span] = [("  setting", "axis"), (position_text, "dim")]
-    for i, variant in enumerate(SIDES):
+    for i, variant in enumerate(VARIANTS):
         pad(spans, offsets[i])
         spans.append((VARIANT_LABELS[variant].lower(), "axis"))
     if _has_pending_values(view):
@@ -93,26 +93,26 @@ def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) 
 
 def _has_pending_values(view: IncidentView) -> bool:
     """Return whether any value applies only to the next run."""
-    return any(_display_value(view, variant, setting.name)[1] for variant in SIDES for setting in view.settings)
+    return any(_display_value(view, variant, setting.name)[1] for variant in VARIANTS for setting in view.settings)
 
 
 def _render_setting(
     view: IncidentView, setting: SettingInfo, ui: UiState, offsets: list[int], *, is_selected: bool
 ) -> list[Span]:
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     highlight = "+cursor" if is_selected else ""
     spans: list[Span] = [
         ("▸ " if is_selected else "  ", "cursor" if is_selected else ""),
         (setting.name, f"title{highlight}"),
     ]
-    for i, variant in enumerate(SIDES):
+    for i, variant in enumerate(VARIANTS):
         pad(spans, offsets[i])
         value, is_pending = _display_value(view, variant, setting.name)
         changed = not is_pending and value != setting.default_value(variant)
         value += CHANGED_MARK if changed else ""
         style = "warn" if is_pending or changed else "accent" if setting.broken_value != setting.fixed_value else "dim"
-        spans.append((value, f"{style}{'+cursor' if is_selected and variant == state.side else ''}"))
+        spans.append((value, f"{style}{'+cursor' if is_selected and variant == state.variant else ''}"))
     pad(spans, offsets[-1])
-    live = setting.is_live and view.accepts_commands(state.side)
+    live = setting.is_live and view.accepts_commands(state.variant)
     spans.append((LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))
     return spans

@@ -13,10 +13,10 @@ from tui.widgets.drawing.spans import clip, width_of
 
 def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Row]:
     """Render the status row: ` target w1, broken run   setting fencing   last pause w1`."""
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     spans: list[Span] = [(" ", "")]
     if ui.screen == "run":
-        run = view.runs.get(state.side)
+        run = view.runs.get(state.variant)
         between = (
             describe_proxy_ends(run.processes[state.process])
             if run is not None and state.process in run.processes
@@ -29,7 +29,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
                 (f" (proxy between {between})" if between else "", "dim"),
                 (", ", "dim"),
             ]
-        spans.append((f"{variant_name(state.side)} run", "dim"))
+        spans.append((f"{variant_name(state.variant)} run", "dim"))
         short = ui.status.shortest
         setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.

@@ -20,7 +20,7 @@ from scenarios.spec.view import Column, Strip
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import scrolling
-from tui.modes.incidents.panes.values import value_mark
+from tui.modes.incidents.panes.values import cell_mark
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import merge_spans, pad, width_of
 
@@ -38,14 +38,16 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     names = all_names[scrolling.first_visible_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
     if not names:
         return []
-    column = run.view.column[-1]
-    last = len(run.view.column) - 1
+    column = run.view_spec.columns[-1]
+    last = len(run.view_spec.columns) - 1
     strips = {name: _decode_strip(run, name, last) for name in names}
     texts = {name: [_format_value(run, name, i) for i in range(last)] for name in names}
-    starts = [1 + COLUMN_GAP + max(len(run.view.title), *map(len, names))]
+    starts = [1 + COLUMN_GAP + max(len(run.view_spec.title), *map(len, names))]
     for i in range(last):
         starts.append(
-            starts[-1] + COLUMN_GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
+            starts[-1]
+            + COLUMN_GAP
+            + max(len(run.view_spec.columns[i].title), *(len(texts[name][i][0]) for name in names))
         )
     cells_per_line = max(STRIP_WIDTH_MIN, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
@@ -55,7 +57,8 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     cells_per_line = -(-longest // (entries_per_cell * lines_per_strip))
     lines = [
         _lay_out_columns(
-            starts, [(run.view.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view.column)]
+            starts,
+            [(run.view_spec.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.columns)],
         )
     ]
     if entries_per_cell > 1:
@@ -85,7 +88,7 @@ def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:
 
 def _format_value(run: RunView, row_name: str, column_index: int) -> Span:
     cell = run.rows.get(row_name, {}).get(column_index)
-    glyph, style = value_mark(run, row_name, column_index)
+    glyph, style = cell_mark(run, row_name, column_index)
     return (f"{format_cell(cell.value)} {glyph}".rstrip(), style) if cell is not None else ("·", "faint")
 
 

@@ -14,7 +14,7 @@ from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_tha
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.setting_values import find_late_fix
-from tui.modes.incidents.state import BROKEN, SIDES, IncidentState
+from tui.modes.incidents.state import BROKEN, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, width_of
@@ -58,11 +58,11 @@ def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[
     spans: list[Span] = []
     shown = {
         variant: view.runs[variant]
-        for variant in SIDES
+        for variant in VARIANTS
         if variant in view.runs and view.runs[variant].description is not None
     }
     for variant, run in shown.items():
-        is_selected = variant == ui.of(IncidentState).side
+        is_selected = variant == ui.mode_state(IncidentState).variant
         spans += [
             ("▸" if is_selected else " ", "cursor" if is_selected else ""),
             (f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
@@ -100,7 +100,7 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
     its default settings, and passed with `fencing=on`.
     """
     # Try the selected variant first. Only a run without manual actions and with the verdict PASS or FAIL is summarized.
-    for variant in sorted(SIDES, key=lambda variant: variant != ui.of(IncidentState).side):
+    for variant in sorted(VARIANTS, key=lambda variant: variant != ui.mode_state(IncidentState).variant):
         outcome = view.runs[variant].outcome if variant in view.runs else None
         if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
             continue
@@ -129,13 +129,13 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
 
 def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """If the selected run failed because the user applied the fix too late, say so. Otherwise, return no spans."""
-    state = ui.of(IncidentState)
-    run = view.runs.get(state.side)
+    state = ui.mode_state(IncidentState)
+    run = view.runs.get(state.variant)
     late_fix = find_late_fix(view, run) if run is not None else None
     if late_fix is None or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
     return [
-        (f" {VARIANT_LABELS[state.side]} ", "title"),
+        (f" {VARIANT_LABELS[state.variant]} ", "title"),
         (f"{late_fix.assignment} ", "warn"),
         (f"was set mid-run: {late_fix.limitation}", "text"),
     ]
@@ -146,13 +146,13 @@ def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> lis
 
     This applies only if the user intervened in the run. Otherwise, return no spans.
     """
-    state = ui.of(IncidentState)
-    outcome = view.runs[state.side].outcome if state.side in view.runs else None
+    state = ui.mode_state(IncidentState)
+    outcome = view.runs[state.variant].outcome if state.variant in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    prefix: list[Span] = [(f" {VARIANT_LABELS[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    prefix: list[Span] = [(f" {VARIANT_LABELS[state.variant]} ", "title"), ("inconclusive. Not met: ", "warn")]
     max_width = width - width_of(prefix) - 1
-    unmet = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
+    unmet = sorted((name for name, met in outcome.labelled_coverage().items() if not met), key=len)
     summary = join_texts_that_fit(unmet, max_width)
     if len(summary) > max_width:
         summary = f"{count(len(unmet), 'condition')}, see VERDICT (tab)"

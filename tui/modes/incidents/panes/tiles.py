@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import process_glyph
-from tui.modes.incidents.panes.values import value_mark
+from tui.modes.incidents.panes.values import cell_mark
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, pad, width_of
 
@@ -34,7 +34,7 @@ STYLE_PRIORITY = ("bad", "warn", "good", "")
 def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the title line and the tiles, aligned across `all_runs`."""
     row_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
-    count = len(run.view.column)
+    count = len(run.view_spec.columns)
     grid_height = height - 1
     # Narrow the gap if that gives every row its own position.
     gap = next(
@@ -72,7 +72,7 @@ def _render_titles(
     run: RunView, row_names: Sequence[str], ui: UiState, rows_per_glyph: int, tile_width: int
 ) -> list[list[Span]]:
     """Render the tile titles. If a glyph covers several rows, add "worst of 4", or "1:4" if that does not fit."""
-    titles = [_render_title(run, row_names, column_index, ui) for column_index in range(len(run.view.column))]
+    titles = [_render_title(run, row_names, column_index, ui) for column_index in range(len(run.view_spec.columns))]
     # Omit a count that would be truncated.
     titles = [title if width_of(title) <= tile_width else title[:-1] for title in titles]
     if rows_per_glyph == 1:
@@ -88,10 +88,10 @@ def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui:
 
     Only the values of one style are counted: the first style in `STYLE_PRIORITY` that occurs in the column.
     """
-    column = run.view.column[column_index]
+    column = run.view_spec.columns[column_index]
     process = run.processes.get(column.title)
     glyphs = [
-        value_mark(run, name, column_index) for name in row_names if _table_value(run, name, column_index) is not None
+        cell_mark(run, name, column_index) for name in row_names if _table_value(run, name, column_index) is not None
     ]
     worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph[1]), default=("", ""))
     spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
@@ -105,7 +105,7 @@ def _table_value(run: RunView, row_name: str, column_index: int) -> object:
 
 def _choose_glyph(run: RunView, row_names: Sequence[str], column_index: int, glyph_width: int) -> Span:
     """Return the glyph of the worst value in a group of rows. A bad value is worst, followed by a missing value."""
-    candidates = [(*value_mark(run, name, column_index), _table_value(run, name, column_index)) for name in row_names]
+    candidates = [(*cell_mark(run, name, column_index), _table_value(run, name, column_index)) for name in row_names]
     glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
         candidates, key=lambda candidate: candidate[2] is not None
     )

@@ -24,7 +24,7 @@ from tui.modes.incidents.panes.time_axis import (
     render_axis_labels,
 )
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.state import SIDES, TIMELINE_PANE, IncidentState
+from tui.modes.incidents.state import TIMELINE_PANE, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
@@ -50,15 +50,15 @@ DEMO_LEGEND_ENTRIES = 6  # the timeline of `faultline demo` shows only this many
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render both variants if the width allows it, or else the selected variant."""
-    state = ui.of(IncidentState)
-    variants = [variant for variant in SIDES if variant in view.runs and view.runs[variant].description is not None]
+    state = ui.mode_state(IncidentState)
+    variants = [variant for variant in VARIANTS if variant in view.runs and view.runs[variant].description is not None]
     if not variants:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[variant] for variant in variants]
     span_ns = axis_duration_ns(runs)
     priorities = _lane_priorities(runs)
     if len(variants) == 1 or width < BOTH_VARIANTS_WIDTH_MIN:
-        variant = state.side if state.side in variants else variants[0]
+        variant = state.variant if state.variant in variants else variants[0]
         return fit(
             _render_variant(view.runs[variant], variant, ui, width, height, span_ns, priorities),
             width,
@@ -67,7 +67,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     half = (width - 1) // 2
     left, right = (
-        _render_variant(view.runs[variant], variant, ui, half, height, span_ns, priorities) for variant in SIDES
+        _render_variant(view.runs[variant], variant, ui, half, height, span_ns, priorities) for variant in VARIANTS
     )
     lines: list[Line] = []
     for i in range(min(height, max(len(left), len(right)))):
@@ -118,7 +118,7 @@ def _render_variant(
     run: RunView, variant: str, ui: UiState, width: int, height: int, span_ns: int, priorities: dict[str, int]
 ) -> list[Line]:
     """Render one run's time axis, fault lanes, window lane, and as many process lanes as fit."""
-    state = ui.of(IncidentState)
+    state = ui.mode_state(IncidentState)
     axis = TimeAxis(run, width - LABEL_WIDTH - 1, span_ns)
     processes = ordered_processes(run)
     lines = [render_axis_labels(variant, axis, span_ns), *render_fault_lanes(run, axis)]
@@ -131,7 +131,7 @@ def _render_variant(
         key=lambda name: -1 if name == state.process else priorities.get(name, 2),
     )
     kept = frozenset(by_priority if len(by_priority) <= free_lines else by_priority[: max(0, free_lines - 1)])
-    selected = state.process if variant == state.side else ""
+    selected = state.process if variant == state.variant else ""
     lines += [
         render_process_lane(run, process, axis, ui, is_selected=process.name == selected)
         for process in processes
@@ -143,7 +143,7 @@ def _render_variant(
         zoom_hint = "z to show" if ui.pane == TIMELINE_PANE else "focus this pane and press z"
         key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
-    elif variant == state.side and state.process in run.processes:
+    elif variant == state.variant and state.process in run.processes:
         lines += _render_trace_events(run, state.process, axis, height - len(lines))
     return lines
 

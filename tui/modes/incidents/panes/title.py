@@ -9,7 +9,7 @@ from tui.modes.incidents.panes.run_status import (
     abbreviate_run_state,
     describe_run_state,
 )
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -64,23 +64,24 @@ def _build_parts(
     elif view.manual_variants and not brief:
         parts.append([("MANUAL", "warn")])
     both_running = all(
-        variant in view.running_sides and variant in view.runs and view.runs[variant].phase == "running"
-        for variant in SIDES
+        variant in view.running_variants and variant in view.runs and view.runs[variant].phase == "running"
+        for variant in VARIANTS
     )
     # In the brief form a running variant comes first, because its progress is shown nowhere else. The verdicts of a
     # pair are unlabelled, so they keep their order, even while one variant's processes are still exiting.
     for variant in sorted(
-        SIDES, key=lambda variant: brief and view.comparable_outcomes is None and variant not in view.running_sides
+        VARIANTS,
+        key=lambda variant: brief and view.comparable_outcomes is None and variant not in view.running_variants,
     ):
         if variant == frozen_variant or (
             brief
             and variant not in view.runs
-            and variant not in (*view.running_sides, *view.queued_variants)
+            and variant not in (*view.running_variants, *view.queued_variants)
             and view.runs
         ):
             continue
         if both_running and not _has_separate_origins(view):
-            if variant == max(SIDES, key=view.remaining_s):
+            if variant == max(VARIANTS, key=view.remaining_s):
                 parts.append([("both ", "dim"), (abbreviate_run_state(view, variant, progress_format)[0], "accent")])
             continue
         unlabelled = brief and view.comparable_outcomes is not None

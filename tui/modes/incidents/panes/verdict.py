@@ -24,10 +24,10 @@ VIOLATION_LINES_MIN = 3  # lines that are reserved for violations
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the verdict, its conditions, and the violations around the selected one."""
-    state = ui.of(IncidentState)
-    summary, style = describe_run_state(view, state.side)
-    head: list[Span] = [(f" {VARIANT_LABELS[state.side].lower()} ", "dim"), (summary, style)]
-    run = view.runs.get(state.side)
+    state = ui.mode_state(IncidentState)
+    summary, style = describe_run_state(view, state.variant)
+    head: list[Span] = [(f" {VARIANT_LABELS[state.variant].lower()} ", "dim"), (summary, style)]
+    run = view.runs.get(state.variant)
     if run is None or run.outcome is None:
         explanation = (
             run.lost_reason
@@ -41,7 +41,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             ascii=ui.ascii,
         )
     outcome = run.outcome
-    entries = [*head, *_render_violated_rules(run.view, outcome, width - width_of(head))]
+    entries = [*head, *_render_violated_rules(run.view_spec, outcome, width - width_of(head))]
     metrics: list[Span] = [
         (f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
     ]
@@ -61,7 +61,8 @@ def _render_conditions(outcome: Outcome, width: int, height: int) -> list[list[R
     """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
     entries = [(problem, " ! ", "bad", "bad") for problem in outcome.problems()]
     entries += [
-        (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
+        (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", "")))
+        for name, met in outcome.labelled_coverage().items()
     ]
     lines_max = max(1, min(ITEM_LINES_MAX, height))
     parts = [
@@ -104,7 +105,7 @@ def _render_violations(outcome: Outcome, ui: UiState, width: int) -> list[list[R
     """Render each violation, wrapped, with its record locations if they fit on the same row."""
     blocks: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
-        is_selected = i == min(ui.of(IncidentState).violation_index, len(outcome.violations.evidence) - 1)
+        is_selected = i == min(ui.mode_state(IncidentState).violation_index, len(outcome.violations.evidence) - 1)
         first, *more = wrap_to_rows(
             evidence.text,
             width,

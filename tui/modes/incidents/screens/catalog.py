@@ -18,9 +18,9 @@ class IncidentsScreen(ModeScreen):
 
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_details", "DETAILS"))
     VIEW = IncidentView
-    TITLE = "incident_title"
-    SUMMARY = "incident_summary"
-    NARRATOR = "incident_narrator"  # the sentences below the panes that explain the current state
+    TITLE_BAR_ID = "incident_title"
+    SUMMARY_BAR_ID = "incident_summary"
+    NARRATION_BAR_ID = "incident_narrator"  # the sentences below the panes that explain the current state
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

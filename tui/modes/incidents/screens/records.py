@@ -22,7 +22,7 @@ class RecordsScreen(Overlay):
         super().__init__(theme_styles, painter)
         self._records = records
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         lines: list[Row] = []
         for location, record in self._records:
             lines.append(((location, "heading"),))

@@ -13,13 +13,13 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from tui.modes.incidents.panes.differences import preferred_height
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import render_legend
-from tui.modes.incidents.state import BROKEN, FIXED, SIDES
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -50,9 +50,9 @@ class RunScreen(ModeScreen):
         Pane("differences", "DIFFERENCES  broken → fixed"),
     )
     VIEW = IncidentView
-    TITLE = "incident_title"
-    SUMMARY = "incident_summary"
-    NARRATOR = "incident_narrator"  # the sentences below the panes that explain the current state
+    TITLE_BAR_ID = "incident_title"
+    SUMMARY_BAR_ID = "incident_summary"
+    NARRATION_BAR_ID = "incident_narrator"  # the sentences below the panes that explain the current state
     _has_differences = False
     _ascii = False
     _settings_width = 0
@@ -72,7 +72,7 @@ class RunScreen(ModeScreen):
         """Return the panes. The differences pane exists only if the two runs can be compared."""
         return self.PANES if self._has_differences else self.PANES[:-1]
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Repaint, showing the differences pane in place of the run panes unless one of them has the focus."""
         assert isinstance(view, IncidentView)
         self._ascii = ui.ascii
@@ -82,7 +82,7 @@ class RunScreen(ModeScreen):
         if self._settings_width != (wanted := preferred_width(view) + 2):  # plus the border
             self._settings_width = wanted
             self._layout_key = ()
-        shows_differences = self._has_differences and ui.pane > len(SIDES)
+        shows_differences = self._has_differences and ui.pane > len(VARIANTS)
         if self._differences_height != (
             wanted := preferred_height(view, self.size.width - 2) + 2 if shows_differences else 0
         ):
@@ -107,7 +107,7 @@ class RunScreen(ModeScreen):
             return (("   enter ", "key"), ("all rows", "dim"))
         if pane == "incident_timeline":
             return render_legend(max_width, ascii=self._ascii)
-        if pane not in SIDES:
+        if pane not in VARIANTS:
             return ()
         settings = sorted(notable_settings(view, pane), key=lambda setting: not setting.is_changed)
         labels = tuple(

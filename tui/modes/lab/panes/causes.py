@@ -37,12 +37,12 @@ def explain_link_problem(links: dict[Pair, LinkFault], source: NodeId, target: N
     if forward is not None and forward.cut:
         is_two_way = reverse is not None and reverse.cut
         return (
-            f"partitioned (#{forward.lease})"
+            f"partitioned (#{forward.fault_id})"
             if is_two_way
-            else f"cannot receive from {source} (partition #{forward.lease})"
+            else f"cannot receive from {source} (partition #{forward.fault_id})"
         )
     if reverse is not None and reverse.cut:
-        return f"cannot send to {source} (partition #{reverse.lease})"
+        return f"cannot send to {source} (partition #{reverse.fault_id})"
     return next(
         (cause for link in (forward, reverse) if link is not None and (cause := _describe_degraded_link(link))), ""
     )
@@ -51,11 +51,11 @@ def explain_link_problem(links: dict[Pair, LinkFault], source: NodeId, target: N
 def _describe_degraded_link(fault: LinkFault) -> str:
     link_name = f"link {fault.source}→{fault.target}"
     if fault.delay_us or fault.jitter_us:
-        return f"{link_name} delayed by {duration(fault.delay_us)} (#{fault.lease})"
+        return f"{link_name} delayed by {duration(fault.delay_us)} (#{fault.fault_id})"
     if fault.loss >= NOTABLE_LOSS_RATE:
-        return f"{link_name} drops {fault.loss:.0%} (#{fault.lease})"
+        return f"{link_name} drops {fault.loss:.0%} (#{fault.fault_id})"
     if fault.bytes_per_s:
-        return f"{link_name} throttled to {fault.bytes_per_s} B/s (#{fault.lease})"
+        return f"{link_name} throttled to {fault.bytes_per_s} B/s (#{fault.fault_id})"
     return ""
 
 

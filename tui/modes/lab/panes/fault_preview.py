@@ -26,7 +26,7 @@ PREVIEW_ROWS = 2
 
 def target_nodes(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     marked = [node for node in state.marked_nodes if node in view.nodes]
     return tuple(sorted_by_number(marked)) or ((state.selected_node,) if state.selected_node in view.nodes else ())
 
@@ -37,7 +37,7 @@ def build_partition_command(ui: UiState, roster: Roster) -> str:
     Without marks, it partitions a minority that includes the leader, so that the majority holds an election. Raise
     `UsageError` if no such minority can be determined.
     """
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if state.marked_nodes:
         side = tuple(sorted_by_number(state.marked_nodes))
     else:
@@ -60,7 +60,7 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
         command.resolved(roster)
         return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
     sides = _sides_after(command, roster)
-    if dialect.is_own:
+    if dialect.has_user_nodes:
         return tuple(
             _describe_side_of_user_nodes(letter, side, roster)
             for letter, side in zip(SIDE_LETTERS, sides, strict=False)

@@ -13,7 +13,7 @@ import re
 
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
-from cluster.telemetry.events import Belief, NodeState
+from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.log_lines import LogLine, display_tag
 from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
@@ -37,7 +37,7 @@ STALE_REPORT_US: Micros = 1_000_000
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the node's details and the peer table, side by side or stacked, followed by its events."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     node = view.nodes.get(state.selected_node)
     if node is None:
         return fit([[(f"Unknown node {state.selected_node}.", "dim")]], width, height, ascii=ui.ascii)
@@ -204,7 +204,7 @@ def _describe_disk(view: ClusterView, state: NodeState) -> Span:
 
 def _describe_clock(node: NodeView, state: NodeState) -> Span:
     skew = f"skew {'+' if state.skew_us > 0 else '−'}{duration(abs(state.skew_us))}" if state.skew_us else "no skew"
-    stall = f", last stall {duration(node.frozen_us)}" if node.frozen_us else ""
+    stall = f", last stall {duration(node.last_pause_us)}" if node.last_pause_us else ""
     return skew + stall, "warn" if state.skew_us else ""
 
 
@@ -233,7 +233,7 @@ def _render_fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
 
 def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
-    own_beliefs = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
+    own_beliefs = {belief.node: belief for belief in node.state.peer_statuses} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
     states = display_states(view)
@@ -263,14 +263,14 @@ def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Ro
     return lines
 
 
-def _belief_about(view: ClusterView, observer: NodeId, subject: NodeId) -> Belief | None:
+def _belief_about(view: ClusterView, observer: NodeId, subject: NodeId) -> PeerStatus | None:
     node = view.nodes[observer]
     if node.state is None or node.process != "up":
         return None
-    return next((belief for belief in node.state.beliefs if belief.node == subject), None)
+    return next((belief for belief in node.state.peer_statuses if belief.node == subject), None)
 
 
-def _render_phi(belief: Belief | None, width: int) -> Span:
+def _render_phi(belief: PeerStatus | None, width: int) -> Span:
     if belief is None or belief.phi_tenths < 0:
         return "–".rjust(width), "faint"
     text = "≥99" if belief.phi_tenths >= 990 else f"{belief.phi_tenths / 10:.1f}"

@@ -52,7 +52,7 @@ def group_ids(groups: Sequence[LineGroup]) -> list[GroupId]:
 
 def selected_index(groups: Sequence[LineGroup], ui: UiState) -> int:
     """Return the index of the selected group. While the pane follows new events, that is the newest group."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if ui.follow or not groups:
         return len(groups) - 1
     ids = group_ids(groups)

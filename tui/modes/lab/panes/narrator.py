@@ -140,7 +140,7 @@ def situation_key(view: ClusterView) -> Hashable:
     rule, (text, _) = _first_matching_rule(view)
     if rule is _narrate_no_write_commits:
         stalled = [
-            (quorum.leader, quorum.voter_count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES
+            (quorum.leader, quorum.usable_voter_count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES
         ]
         return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
     if rule is _narrate_catching_up:
@@ -242,9 +242,9 @@ def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
     pending = leader.last_index - leader.commit if leader is not None else 0
     pending_note = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
     stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.reason}."
-    if blocked_quorum.voter_count < quorum_size(view):
+    if blocked_quorum.usable_voter_count < quorum_size(view):
         return (
-            f"{stalled} {blocked_quorum.voter_count} of {len(voters_of(view))} voters can write to disk, "
+            f"{stalled} {blocked_quorum.usable_voter_count} of {len(voters_of(view))} voters can write to disk, "
             f"{quorum_size(view)} needed.{pending_note}",
             "bad",
         )
@@ -367,7 +367,7 @@ def _narrate_recently_tuned(view: ClusterView) -> Sentence | None:
         return None  # the newer fault matters more
     before = view.tunings[-2].tuning
     after = view.tunings[-1].tuning
-    fields = before.changed_fields(after)
+    fields = before.changed_parameters(after)
     if not fields:
         return None
     action = "Tuned" if view.tunings[-1].cause == "tune" else "Tuning reverted"

@@ -142,7 +142,7 @@ def describe_node(view: ClusterView, name: NodeId) -> str:
         if report.leader
         else f"has no known leader in term {report.term}",
     )
-    suspects = [belief.node for belief in report.beliefs if not belief.alive]
+    suspects = [belief.node for belief in report.peer_statuses if not belief.alive]
     details = [f"has committed up to entry {report.commit}"] if not voter_note else []
     details += [f"suspects {join_names(suspects)}"] if suspects else []
     disk = explain_disk_problem(view, name)

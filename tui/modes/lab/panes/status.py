@@ -21,7 +21,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     - The filter, if any.
     - The last command and the undo action. A recent leader change temporarily replaces both.
     """
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if ui.is_new_user and not (view.last_command or ui.observer or state.marked_nodes or ui.filter) and ui.armed:
         return [_render_getting_started_hint(width)]
     spans: list[Span] = [

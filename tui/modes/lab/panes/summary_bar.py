@@ -50,7 +50,7 @@ def _render_side(
     spans: list[Span] = []
     if is_partitioned(view):
         spans.append((f"{side_letter(side_index)} ", f"{side_style(side_index)}+bold"))
-    spans += [(f"{quorum.voter_count}/{len(voters)} ", "dim"), (quorum.status, QUORUM_STYLES[quorum.status])]
+    spans += [(f"{quorum.usable_voter_count}/{len(voters)} ", "dim"), (quorum.status, QUORUM_STYLES[quorum.status])]
     spans += (
         [(f", {quorum.reason}", QUORUM_STYLES[quorum.status])] if quorum.reason and not is_partitioned(view) else []
     )

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.events import Belief, NodeState
+from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView
 
@@ -23,7 +23,7 @@ def current_reports(view: ClusterView) -> list[NodeState]:
 @memoize_last_per_node
 def reported_phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple[int, ...]:
     """Return the reported φ of each subject, in tenths, or `NO_EVIDENCE`."""
-    phi_by_peer = {belief.node: belief.phi_tenths for belief in state.beliefs}
+    phi_by_peer = {belief.node: belief.phi_tenths for belief in state.peer_statuses}
     return tuple([phi_by_peer.get(subject, NO_EVIDENCE) for subject in subjects])
 
 
@@ -31,7 +31,7 @@ def reported_phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple
 def most_suspected_peer(state: NodeState) -> tuple[int, NodeId]:
     """Return the highest φ in tenths and the first peer that has it, or (0, "")."""
     highest = (0, "")
-    for belief in state.beliefs:
+    for belief in state.peer_statuses:
         if belief.phi_tenths > highest[0]:
             highest = (belief.phi_tenths, belief.node)
     return highest
@@ -40,12 +40,16 @@ def most_suspected_peer(state: NodeState) -> tuple[int, NodeId]:
 @memoize_last_per_node
 def convicted_peers(state: NodeState) -> tuple[NodeId, ...]:
     """Return the peers that the node has marked down."""
-    return tuple([belief.node for belief in state.beliefs if belief.phi_tenths >= 0 and not belief.countdown_us])
+    return tuple([belief.node for belief in state.peer_statuses if belief.phi_tenths >= 0 and not belief.countdown_us])
 
 
 @memoize_last_per_node
-def peers_near_conviction(state: NodeState) -> tuple[Belief, ...]:
+def peers_near_conviction(state: NodeState) -> tuple[PeerStatus, ...]:
     """Return the peers that have reached `NOTABLE_PHI_TENTHS` and will be marked down if they stay silent."""
     return tuple(
-        [belief for belief in state.beliefs if belief.phi_tenths >= NOTABLE_PHI_TENTHS and belief.countdown_us > 0]
+        [
+            belief
+            for belief in state.peer_statuses
+            if belief.phi_tenths >= NOTABLE_PHI_TENTHS and belief.countdown_us > 0
+        ]
     )

@@ -93,7 +93,7 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
         parts.append(TitlePart(1, 1, [[(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]]))
     if ui.waiting:
         parts.append(TitlePart(1, 1, [[*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)]))
-    if ui.of(LabState).recording:
+    if ui.mode_state(LabState).recording:
         parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")]]))
     if ui.observer and ui.mode == "LIVE":
         parts.append(TitlePart(2, 3, [[("OBSERVER", "dim")]]))

@@ -16,9 +16,9 @@ class LabScreen(ModeScreen):
     summary below it, and the sentences below the panes.
     """
 
-    TITLE = "title"
-    SUMMARY = "pulse"
-    NARRATOR = "narrator"
+    TITLE_BAR_ID = "title"
+    SUMMARY_BAR_ID = "pulse"
+    NARRATION_BAR_ID = "narrator"
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)

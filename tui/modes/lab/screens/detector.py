@@ -11,7 +11,7 @@ from tui.shell.painter import Pane
 
 class DetectorScreen(LabScreen):
     PANES = (Pane("phichart", "PHI CHART  failure detectors compared"), Pane("peers", "PEERS"))
-    NARRATOR = "phinarrator"
+    NARRATION_BAR_ID = "phinarrator"
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

@@ -13,10 +13,10 @@ class InspectorScreen(Overlay):
 
     LETS_KEYS_THROUGH = True
 
-    def head(self, ui: UiState) -> Row:
-        return ((f"INSPECTOR  {ui.of(LabState).selected_node}", "title"), ("   ← → other nodes", "dim"))
+    def render_header(self, ui: UiState) -> Row:
+        return ((f"INSPECTOR  {ui.mode_state(LabState).selected_node}", "title"), ("   ← → other nodes", "dim"))
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         return list(self._painter.rows("inspector", view, ui, width, ROWS_MAX))
 
     def closing_keys(self) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
@@ -70,7 +70,7 @@ class LiveScreen(LabScreen):
         """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""
         return (self.size.height - BARS_HEIGHT) * 3 // 5
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Repaint, and give the node table one more line for each side of a partition beyond the second."""
         assert isinstance(view, ClusterView)
         self._node_count = len(view.nodes)

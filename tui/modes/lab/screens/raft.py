@@ -5,7 +5,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
@@ -53,7 +53,7 @@ class RaftScreen(LabScreen):
         else:
             leaders.clear_rule("height")
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Resize the RAFT LOGS pane and repaint. Return the number of changed lines."""
         if self.is_mounted and self.size.height:
             assert isinstance(view, ClusterView)

@@ -22,7 +22,7 @@ _GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the part of `all_rows` that is visible at the current scroll position."""
     lines = all_rows(view, width)
-    first = max(0, min(ui.of(ScrollState).checker_scroll, len(lines) - height))
+    first = max(0, min(ui.mode_state(ScrollState).checker_scroll, len(lines) - height))
     shown = lines[first : first + height]
     if (more := len(lines) - first - height) > 0 and height > 1:
         shown[-1] = ((f" … {count(more + 1, 'more line')}", "dim"),)
@@ -49,8 +49,8 @@ def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
     result = view.traffic.result
     if result is None:
         return
-    if result.vacuous:
-        yield from wrap_to_rows(f"vacuous: {result.vacuous}", width, "warn", " ? ", "warn", _WRAPPED_ROWS_MAX)
+    if result.vacuous_reason:
+        yield from wrap_to_rows(f"vacuous: {result.vacuous_reason}", width, "warn", " ? ", "warn", _WRAPPED_ROWS_MAX)
     if result.witness:
         yield ((" witness", "axis"),)
     for line in result.witness:
@@ -71,6 +71,6 @@ def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
     if not view.servers:
         facts["messages"] = f"{format_number(counts.messages)} sent, {format_number(counts.dropped)} dropped"
         if ops is not None and ops.invoked:
-            facts["per op"] = f"{counts.server_messages / ops.invoked:.1f} server messages"
+            facts["per op"] = f"{counts.non_client_messages / ops.invoked:.1f} server messages"
     for label, text in facts.items():
         yield from wrap_to_rows(text, width, "text", f" {label:<11}")

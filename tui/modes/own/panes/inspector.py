@@ -14,7 +14,7 @@ LOG_LINES_SHOWN = 50
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    name = ui.of(LabState).selected_node
+    name = ui.mode_state(LabState).selected_node
     if view.lab is None or name not in view.nodes:
         return []
     node = view.nodes[name]

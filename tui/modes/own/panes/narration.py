@@ -47,7 +47,7 @@ def narrate_verdict(view: ClusterView, *, step_during_run: str, step_after_run: 
     verdict = describe_verdict(view)
     if not verdict.label:
         return None
-    is_running = view.traffic.phase == traffic.RUNNING
+    is_running = view.traffic.phase == traffic.PHASE_RUNNING
     next_step = step_during_run if is_running else step_after_run
     return Narration(f"{verdict.label}: {verdict.reason}", verdict.style, next_step, is_command=is_running)
 
@@ -56,7 +56,7 @@ def narrate_end(view: ClusterView) -> Narration | None:
     """Report that the lab has stopped, or that the final checks are running."""
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
-    if view.traffic.phase == traffic.FINISHING:
+    if view.traffic.phase == traffic.PHASE_FINISHING:
         return Narration("All faults are healed. The final reads and checks are running.", "accent")
     return None
 

@@ -41,7 +41,7 @@ def _narrate_verdict(view: ClusterView) -> Narration | None:
 
 
 def _narrate_start(view: ClusterView) -> Narration | None:
-    if view.traffic.phase != traffic.STARTING:
+    if view.traffic.phase != traffic.PHASE_STARTING:
         return None
     waiting = join_names(_nodes_in_state(view, "starting")) or "the nodes"
     return Narration(f"Waiting for {waiting} to acknowledge init.", "dim")

@@ -77,7 +77,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
     columns = columns_that_fit(COLUMNS, width - _FIXED_WIDTH)
     nodes = nodes_in_display_order(view, ui)
-    cursor = ui.of(LabState).selected_node
+    cursor = ui.mode_state(LabState).selected_node
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
     heading = left.ljust(_FIXED_WIDTH) + "".join(column.heading.rjust(column.width) for column in columns)
@@ -107,7 +107,7 @@ def describe_state(view: ClusterView, node: NodeId) -> str:
 
 def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column]) -> Row:
     node = view.nodes[name]
-    selection = ui.of(LabState)
+    selection = ui.mode_state(LabState)
     is_selected = name == selection.selected_node
     state = display_state(view, name)
     traffic = traffic_of(view, name)

@@ -18,7 +18,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not lines:
         empty = "has not logged anything" if view.servers else "has not written to stderr"
         text = (
-            f"no lines match {ui.filter!r}" if ui.filter else f"{view.name_of(ui.of(LabState).selected_node)} {empty}"
+            f"no lines match {ui.filter!r}"
+            if ui.filter
+            else f"{view.name_of(ui.mode_state(LabState).selected_node)} {empty}"
         )
         return fit([((f" {text}", "dim"),)], width, height)
     zero_us = view.lab.at_us if view.lab else 0
@@ -32,10 +34,10 @@ def matching_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
     While the pane is scrolled up, lines that arrived after the user began to scroll are left out.
     """
     words = ui.filter.lower().split()
-    until_us = ui.of(ScrollState).stderr_until_us
+    until_us = ui.mode_state(ScrollState).stderr_until_us
     return [
         line
-        for line in view.traffic.stderr.get(ui.of(LabState).selected_node, ())
+        for line in view.traffic.stderr.get(ui.mode_state(LabState).selected_node, ())
         if (not until_us or line.at_us <= until_us) and all(word in line.text.lower() for word in words)
     ]
 
@@ -43,7 +45,7 @@ def matching_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
 def visible_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
     """Return the matching lines up to the scroll position."""
     lines = matching_lines(view, ui)
-    return lines[: max(1, len(lines) - ui.of(ScrollState).stderr_scroll)]
+    return lines[: max(1, len(lines) - ui.mode_state(ScrollState).stderr_scroll)]
 
 
 def line_rows(line: StderrLine, lab_start_us: Micros, width: int) -> list[Row]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.live import BARS_HEIGHT, EVENTS_HEIGHT_MIN
@@ -39,7 +39,7 @@ class UserNodeLiveScreen(LabScreen):
             yield self.framed("stderr")
             yield self.framed("events")
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         self._ui = ui
         return super().repaint(view, ui, position)
 
@@ -48,9 +48,9 @@ class UserNodeLiveScreen(LabScreen):
             return (("  messages per second, from row to column", "dim"),)
         if pane != "stderr":
             return ()
-        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.of(ScrollState).stderr_scroll else ()
+        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.mode_state(ScrollState).stderr_scroll else ()
         assert isinstance(view, ClusterView)
-        return ((f"  {view.name_of(self._ui.of(LabState).selected_node)}", "accent"), *scrolled)
+        return ((f"  {view.name_of(self._ui.mode_state(LabState).selected_node)}", "accent"), *scrolled)
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the IDs of the panes shown with the focused pane on a small terminal.

@@ -42,12 +42,12 @@ class ServersController(UserNodeController):
     def start_trace(self) -> None:
         """Do nothing, because servers have no message timeline."""
 
-    def do(self, action: Action, key: str = "") -> None:
+    def run_action(self, action: Action, key: str = "") -> None:
         """Run a key binding. The two partition keys open a preview first."""
         if action.name in _PARTITION_COMMAND_BY_ACTION:
             self._preview_partition_as(_PARTITION_COMMAND_BY_ACTION[action.name])
         else:
-            super().do(action, key)
+            super().run_action(action, key)
 
     def _preview_partition_as(self, verb: str) -> None:
         """Preview the command `verb` for the marked servers, or else for a minority that includes the leader."""

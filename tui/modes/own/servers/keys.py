@@ -10,7 +10,7 @@ from __future__ import annotations
 from tui.modes.lab.fault_menus import MENUS
 from tui.modes.own import keys as own_keys
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -35,7 +35,7 @@ _FOOTER_GROUPS = (
     {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 6, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
+    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
 )
 
 ACTIONS = (

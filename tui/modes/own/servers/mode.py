@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster.commands.verbs.own import SERVER_VERBS
-from tui.modes.own.mode import OwnMode
+from cluster.commands.verbs.user_node_tables import SERVER_VERBS
+from tui.modes.own.mode import UserNodeMode
 from tui.modes.own.servers import keys
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, ModeHelp
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from tui.modes.own.servers.controller import ServersController
 
 
-class ServersMode(OwnMode):
+class ServersMode(UserNodeMode):
     """The Live and Faults screens of a live or replayed lab of servers."""
 
     screens = {
@@ -24,7 +24,7 @@ class ServersMode(OwnMode):
     }
     overlays = {"inspect": "tui.modes.own.servers.screens:ServerInspectorScreen"}
     panes = {
-        **OwnMode.panes,
+        **UserNodeMode.panes,
         "inspector": "tui.modes.own.servers.panes.inspector",
         "links": "tui.modes.own.servers.panes.links",
         "narrator": "tui.modes.own.servers.panes.narrator",

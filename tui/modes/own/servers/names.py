@@ -11,7 +11,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.outline import Outline, Position
+from cluster.telemetry.outline import Outline, PlaybackProgress
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.view import ClusterView
 
@@ -52,7 +52,7 @@ def with_server_names(view: ClusterView) -> ClusterView:
     )
 
 
-def with_server_names_in_chapters(view: ClusterView, position: Position) -> Position:
+def with_server_names_in_chapters(view: ClusterView, position: PlaybackProgress) -> PlaybackProgress:
     """Return a replay's position with names in its chapters: the captions on the replay bar, as in "n2 wins term 3"."""
     pairs = tuple((server.node, server.name) for server in view.servers)
     return replace(position, outline=_substitute_in_outline(pairs, position.outline))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.telemetry.outline import Position
+from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
@@ -28,7 +28,7 @@ class _ServerNamesScreen(LabScreen):
     Subclasses must list it as their last base class, because Textual inherits CSS only from the first base class.
     """
 
-    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         """Repaint with server names, and return the number of changed lines."""
         assert isinstance(view, ClusterView)
         if position is not None:
@@ -71,13 +71,13 @@ class ServerInspectorScreen(InspectorScreen):
 
     _view: ClusterView | None = None
 
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Render the details, and remember `view` for the heading."""
         assert isinstance(view, ClusterView)
         self._view = view
-        return super().text(view, ui, width)
+        return super().render_rows(view, ui, width)
 
-    def head(self, ui: UiState) -> Row:
+    def render_header(self, ui: UiState) -> Row:
         """Render the heading, which names the server."""
-        name = self._view.name_of(ui.of(LabState).selected_node) if self._view else ""
+        name = self._view.name_of(ui.mode_state(LabState).selected_node) if self._view else ""
         return ((f"INSPECTOR  {name}", "title"), ("   ← → other servers", "dim"))

@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from cluster.causes.claims import Handled
+from cluster.causes.claims import InputHandled
 from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram_rows import FAULT, HELD
-from cluster.causes.own.claims import Origin
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, HELD
+from cluster.causes.own.claims import SendCause
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
 from tui.modes.debugger.controller import DebuggerController
@@ -43,7 +43,7 @@ class _UserNodeNavigator(DiagramNavigator):
         """Select the direct cause of the selected row."""
         cause = causality.find_direct_cause(self._view, self._store.ui)
         # A timer or a client has no row to select, so describe it in a notice.
-        if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
+        if cause is not None and isinstance(cause.claim, InputHandled) and isinstance(cause.claim.input, SendCause):
             self.show_notice(cause.text)
         else:
             super().go_to_cause()
@@ -51,7 +51,7 @@ class _UserNodeNavigator(DiagramNavigator):
     def go_to_effect(self) -> None:
         """Select the selected row's first direct effect. For a fault, select the first message that it dropped."""
         row = selection.selected_row(self._view, self._store.ui)
-        if row is None or row.kind != FAULT:
+        if row is None or row.kind != EXTERNAL_EVENT:
             super().go_to_effect()
             return
         faults = {getattr(each.event, "id", None) for each in row.events}
@@ -88,7 +88,7 @@ class UserNodeTimelineController(DebuggerController):
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         ui = super().reconcile(before, ui)
         row = selection.selected_row(self._view, ui) if ui.screen == "timeline" else None
-        return ui.changed(InterceptionState, selects_waiting_message=row is not None and row.kind == HELD)
+        return ui.with_mode_fields(InterceptionState, selects_waiting_message=row is not None and row.kind == HELD)
 
     def row_text(self) -> str:
         panes = (message.rows, why.rows)
@@ -102,7 +102,7 @@ class UserNodeTimelineController(DebuggerController):
 
     def _require_waiting_message(self) -> ObservedMessage | None:
         """Return the selected message if it is waiting. Otherwise show a notice and return None."""
-        if self._store.ui.of(InterceptionState).selects_waiting_message:
+        if self._store.ui.mode_state(InterceptionState).selects_waiting_message:
             return self._selected_message
         self._navigator.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_WAITING_NOTICE)
         return None

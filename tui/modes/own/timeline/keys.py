@@ -11,7 +11,7 @@ from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.own.keys import with_descriptions
 from tui.modes.own.state import InterceptionState
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS
+from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
@@ -37,7 +37,7 @@ _NAVIGATION_FOOTER = (
         "select-previous-message": 7,
     },
     {"hold-type": 4, "break-on-type": 5, "step-message": 5, "debug-command": 3},
-    GENERAL_KEYS,
+    FOOTER_TAIL_PRIORITIES,
 )
 # The footer while the selected message is held, or is in flight in a frozen lab.
 _INTERCEPTION_FOOTER = (
@@ -51,7 +51,7 @@ _INTERCEPTION_FOOTER = (
     },
     {"step-message": 2, "freeze": 3},
     {"select-previous-message": 5, "why-selected": 4, "debug-command": 5},
-    GENERAL_KEYS,
+    FOOTER_TAIL_PRIORITIES,
 )
 
 
@@ -112,10 +112,10 @@ ACTIONS = (
 def scopes(ui: UiState) -> frozenset[str]:
     """Return the active scopes (named sets of actions). Interception needs running nodes, so a recording lacks it."""
     shared = debugger_keys.scopes(ui) - {"edit-run"}
-    return shared | {"interception"} if ui.of(DebuggerState).source is RunSource.LIVE else shared
+    return shared | {"interception"} if ui.mode_state(DebuggerState).source is RunSource.LIVE else shared
 
 
 def footer(ui: UiState) -> Footer:
     """Return the key hints for the bottom row: interception keys if they apply to the selection, else navigation."""
-    can_intercept = ui.of(InterceptionState).selects_waiting_message and not ui.observer
+    can_intercept = ui.mode_state(InterceptionState).selects_waiting_message and not ui.observer
     return Footer(_INTERCEPTION_FOOTER if can_intercept else _NAVIGATION_FOOTER)

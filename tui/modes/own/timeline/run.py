@@ -111,7 +111,7 @@ class UserNodeTimeline(PollingTimeline):
         for number, record in sorted(self._debugger.run.undelivered.items()):
             traced = self._debugger.run.trace.find_message(number)
             # These are the held messages and, in a frozen lab, also the messages in flight.
-            if traced is not None and (is_frozen or record.state == traffic.HELD):
+            if traced is not None and (is_frozen or record.state == traffic.MESSAGE_HELD):
                 links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
         return tuple(map(tuple, links.values()))
 

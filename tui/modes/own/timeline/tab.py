@@ -11,7 +11,7 @@ from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import HELD
 from cluster.session.playback import Playback
 from cluster.telemetry.events import Event, FreezeChanged
-from cluster.telemetry.traffic import InterceptionChanged, Intervened, MessagesLogged
+from cluster.telemetry.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
 from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
@@ -61,7 +61,7 @@ class UserNodeTimelineTab(TimelineTab):
         assert self._timeline is not None, "events are received only while tracing"
         self._timeline.add_events(events)
         self._expects_messages |= any(
-            isinstance(event, Intervened | InterceptionChanged | FreezeChanged) for event in events
+            isinstance(event, MessagesManipulated | InterceptionChanged | FreezeChanged) for event in events
         )
         has_messages = any(isinstance(event, MessagesLogged) for event in events)
         # The user expects messages while the lab is frozen, and just after an intervention.
@@ -87,7 +87,7 @@ class _WaitingMessageAutoScroll(AutoScroll):
         3. The delivery or loss of the previously selected message.
         4. The newest row.
         """
-        old = self._store.get(DebugView)
+        old = self._store.mode_view(DebugView)
         ui = self._store.ui
         state = super()._selection_after(new_view)
         if new_view.branch is old.branch:

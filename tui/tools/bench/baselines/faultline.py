@@ -17,7 +17,7 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.listener import set_nodelay
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.control import Batch
+from cluster.telemetry.control import NodeEventBatch
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.specs import NodeSpec
 from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_requests, slots_per_connection
@@ -53,7 +53,7 @@ class Faultline:
             spec = NodeSpec(
                 node=node,
                 epoch=1,
-                members=self._members,
+                ports=self._members,
                 voters=tuple(self._members),
                 policy=PROFILES[PROFILE],
                 secret=self._secret,
@@ -110,7 +110,7 @@ class _LeaderListener(asyncio.Protocol):
             return
         for body in bodies:
             message = wire.CONTROL.decode_body(body)
-            for event in message.events if isinstance(message, Batch) else ():
+            for event in message.events if isinstance(message, NodeEventBatch) else ():
                 if isinstance(event, RoleReported) and event.role == "leader" and not self._leader_found.done():
                     self._leader_found.set_result(event.node)
 

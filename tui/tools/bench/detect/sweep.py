@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands.quantities import write_duration, write_number
+from cluster.commands.quantities import format_exact_duration, format_number
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS, SECOND, Micros
@@ -68,9 +68,9 @@ def sweep_settings(
                 SettingResult(
                     detector=detector,
                     field="timeout" if detector == "timeout" else "threshold",
-                    value=write_duration(policy.timeout_us)
+                    value=format_exact_duration(policy.timeout_us)
                     if detector == "timeout"
-                    else write_number(policy.threshold),
+                    else format_number(policy.threshold),
                     is_current=policy == current,
                     detection_p50_ms=detection.p50,
                     detection_p99_ms=detection.p99,

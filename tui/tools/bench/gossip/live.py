@@ -11,7 +11,7 @@ import random
 from collections.abc import Sequence
 from typing import Final
 
-from cluster.commands.quantities import write_percent
+from cluster.commands.quantities import format_percent
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.supervisor.profiles import policy_of
 from cluster.telemetry.events import Event, NodeState, RumourLearned
@@ -59,7 +59,7 @@ async def _apply_case(lab: BenchLab, case: Case) -> None:
     await lab.submit("heal")
     await lab.submit(f"tune fanout {case.fanout}")
     if case.loss:
-        await lab.submit(f"loss all {write_percent(case.loss)}")
+        await lab.submit(f"loss all {format_percent(case.loss)}")
     await lab.require(is_applied, "the fan-out and message loss settings to take effect", _TIMEOUT_S)
 
 

@@ -14,8 +14,8 @@ from typing import Final
 import click
 import msgspec
 
-from cluster.commands.quantities import write_duration, write_percent
-from cluster.commands.tunable_parameters import TUNABLE_FIELDS
+from cluster.commands.quantities import format_exact_duration, format_percent
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning, TuningChange, with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
@@ -35,7 +35,7 @@ TIMEOUT_ROUNDS: Final = (2, 3, 5, 7, 10, 15, 20)
 _DEFAULT_ROUNDS_TIMES_NODES: Final = 15_000
 # Every heartbeat arrival is kept in memory, so this limits a condition to about 500 MB.
 ARRIVALS_MAX: Final = 4_000_000
-_THRESHOLD: Final = TUNABLE_FIELDS["threshold"]
+_THRESHOLD: Final = TUNABLE_PARAMETERS["threshold"]
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(["-n", "--nodes"], type=click.IntRange(2, NODES_MAX), default=5, show_default=True, help="Nodes."),
@@ -113,7 +113,7 @@ def measure(
     }
     timeouts_us = [rounds * round_us for rounds in TIMEOUT_ROUNDS]
     settings = Tuning.from_policy(policy)
-    lines = [f"{nodes} simulated nodes, {write_duration(duration_us)} per condition"]
+    lines = [f"{nodes} simulated nodes, {format_exact_duration(duration_us)} per condition"]
     lines += textwrap.wrap(f"Current settings: {settings.describe()}", 79, break_on_hyphens=False)
     documents = []
     for condition in (known[name] for name in conditions):
@@ -144,18 +144,20 @@ def measure(
 def _check_durations(node_count: int, round_us: Micros, duration_us: Micros, longest_fault_us: Micros) -> None:
     longest_us = ARRIVALS_MAX // (node_count * (node_count - 1)) * round_us
     if duration_us > longest_us:
-        raise UsageError(f"--for is too long: with {node_count} nodes, the maximum is {write_duration(longest_us)}")
+        raise UsageError(
+            f"--for is too long: with {node_count} nodes, the maximum is {format_exact_duration(longest_us)}"
+        )
     if longest_fault_us >= duration_us:
-        raise UsageError(f"--for must be longer than --pause and --jitter ({write_duration(longest_fault_us)})")
+        raise UsageError(f"--for must be longer than --pause and --jitter ({format_exact_duration(longest_fault_us)})")
 
 
 def _describe_condition(condition: Condition) -> str:
     if condition.pause_us:
-        return f"process pauses of up to {write_duration(condition.pause_us)}"
+        return f"process pauses of up to {format_exact_duration(condition.pause_us)}"
     if condition.jitter_us:
-        return f"message delays of up to {write_duration(condition.jitter_us)}"
+        return f"message delays of up to {format_exact_duration(condition.jitter_us)}"
     if condition.loss:
-        return f"{write_percent(condition.loss)} message loss"
+        return f"{format_percent(condition.loss)} message loss"
     return "crashes on a healthy network"
 
 

@@ -14,7 +14,7 @@ from typing import Final
 import click
 import msgspec
 
-from cluster.commands.quantities import write_percent
+from cluster.commands.quantities import format_percent
 from cluster.core.types import NODES_MAX
 from cluster.node.process import loop_factory
 from cluster.runtime.platform.processes import max_rss_bytes
@@ -130,7 +130,7 @@ def _format_row(result: CaseResult) -> tuple[str, ...]:
     return (
         str(result.nodes),
         str(result.fanout),
-        write_percent(result.loss),
+        format_percent(result.loss),
         str(result.trials),
         f"{result.rounds_mean:.1f}",
         f"{result.rounds_max:.1f}",

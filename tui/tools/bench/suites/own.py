@@ -22,8 +22,8 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
 from cluster.session.live import LiveSession
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.specs import LabSpec, OwnSpec
-from cluster.telemetry.traffic import FINISHED, RUNNING, TrafficCounted
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_RUNNING, TrafficCounted
 from cluster.telemetry.view import ClusterView
 from tui.option_types import Duration
 from tui.tools.bench.proxy_overhead import IN_FLIGHT, measure_overhead
@@ -57,21 +57,21 @@ async def _run_lab(workload: Literal["ring", "idle", "flood"], nodes: int, rate:
     session = await LiveSession.open(
         LabSpec(
             nodes=nodes,
-            members=names,
+            node_names=names,
             initial_voters=names,
             workload_rate=rate,
             clients=1,
             preloads=("cluster.router.process",),
-            own=OwnSpec(command=command, workload="echo", for_us=for_us),
+            user_nodes=UserNodeOptions(command=command, workload="echo", duration_us=for_us),
         )
     )
     run = _LabRun(session.initial, [])
     try:
         async for batch in session.events():
             run.view = fold_all(run.view, batch)
-            if run.view.traffic.phase == RUNNING:
+            if run.view.traffic.phase == PHASE_RUNNING:
                 run.samples += [event for event in batch if isinstance(event, TrafficCounted)]
-            elif run.view.traffic.phase == FINISHED:
+            elif run.view.traffic.phase == PHASE_FINISHED:
                 return run
     finally:
         await session.close()

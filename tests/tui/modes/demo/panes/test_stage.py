@@ -46,7 +46,7 @@ def text_at(
     step: str, view: IncidentView, pane: str = "stage", size: tuple[int, int] = (80, 18), **fields: object
 ) -> str:
     return "\n".join(
-        "".join(text for text, _ in row) for row in MODES.load_selector(pane)(view, ui_at(step, **fields), *size)
+        "".join(text for text, _ in row) for row in MODES.load_renderer(pane)(view, ui_at(step, **fields), *size)
     )
 
 
@@ -62,7 +62,7 @@ def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
     for moment, view in MOMENTS.items():
         for width, height in SIZES:
             for ascii_only in (False, True):
-                rows = MODES.load_selector(pane)(view, replace(ui_at(step), ascii=ascii_only), width, height)
+                rows = MODES.load_renderer(pane)(view, replace(ui_at(step), ascii=ascii_only), width, height)
                 assert len(rows) <= height, moment
                 for row in rows:
                     text = "".join(part for part, _ in row)
@@ -95,7 +95,7 @@ def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> No
     before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
     demo = load_incident(load_recorded_runs().slug).spec.demo
     assert demo is not None
-    assert before.count(demo.counter.title) == after.count(demo.counter.title) == 2
+    assert before.count(demo.headline_number.title) == after.count(demo.headline_number.title) == 2
     assert all(line.rstrip() in after for line in render_digits(10))
     assert not all(line.rstrip() in before for line in render_digits(10))
 
@@ -134,7 +134,9 @@ def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) ->
 def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.description is not None
-    bare = replace(run, description=replace(run.description, view=replace(run.view, counter=())), counters=())
+    bare = replace(
+        run, description=replace(run.description, view_spec=replace(run.view_spec, counters=())), counters=()
+    )
     found = measure_impact(bare)
     assert found is not None
     assert found.caption == "of 10 orders affected"
@@ -143,7 +145,7 @@ def test_impact_without_a_counter_counts_affected_rows() -> None:
 
 def test_every_bad_condition_has_a_description() -> None:
     told = {
-        describe_allowed_values(counter.bad) for card in load_specs() for counter in card.view.counter if counter.bad
+        describe_allowed_values(counter.bad) for card in load_specs() for counter in card.view.counters if counter.bad
     }
     assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
 
@@ -175,7 +177,7 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
     for step in ("question", "remedies", "lesson"):
         ui = ui_state(DemoState((slug,), step=step), screen="demo")
         whole, small = (
-            ["".join(text for text, _ in row) for row in MODES.load_selector("stage")(view, ui, 80, high)]
+            ["".join(text for text, _ in row) for row in MODES.load_renderer("stage")(view, ui, 80, high)]
             for high in (200, 18)
         )
         assert [line for line in small if line.strip()] == [line for line in whole if line.strip()], step
@@ -234,7 +236,7 @@ def test_incident_diagram_replaces_the_timeline(scene: str, sign: str) -> None:
     view = DRAWN[scene]
     assert view.incident is not None
     for width, height in SIZES[:2]:
-        rows = MODES.load_selector("stage")(
+        rows = MODES.load_renderer("stage")(
             view, ui_state(DemoState((view.incident.slug,), step="broken"), screen="demo"), width, height
         )
         text = "\n".join("".join(part for part, _ in row) for row in rows)
@@ -267,7 +269,7 @@ def test_clock_warns_near_the_limit_and_counts_overtime() -> None:
     assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", remaining_s=30)
     assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", remaining_s=-65)
     styles = {
-        left: dict(MODES.load_selector("stage_title")(MOMENTS["over"], ui_at("broken", remaining_s=left), 80, 1)[0])
+        left: dict(MODES.load_renderer("stage_title")(MOMENTS["over"], ui_at("broken", remaining_s=left), 80, 1)[0])
         for left in (31, 30)
     }
     assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
@@ -288,7 +290,7 @@ def test_large_numerals_render_all_digits() -> None:
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
-    told = [card.demo.headline if card.demo is not None else card.report.task for card in load_specs()]
+    told = [card.demo.summary if card.demo is not None else card.report.goal for card in load_specs()]
     demo = DemoState(
         tuple(card.slug for card in load_specs()),
         headlines=tuple(told),
@@ -308,11 +310,11 @@ def test_agenda_lists_incidents_without_their_names() -> None:
 @pytest.mark.parametrize("card", [card for card in load_specs() if card.demo is not None], ids=lambda card: card.slug)
 def test_headline_and_impact_fit_a_small_terminal(card: IncidentSpec) -> None:
     assert card.demo is not None
-    assert len(card.demo.counter.title) <= 80 // 2 - MARGIN_WIDTH - 1, (
+    assert len(card.demo.headline_number.title) <= 80 // 2 - MARGIN_WIDTH - 1, (
         "one of two beside each other in a small terminal"
     )
-    (row,) = render_agenda(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
-    assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
+    (row,) = render_agenda(DemoState((card.slug,), headlines=(card.demo.summary,)), 80, 18)[3:]
+    assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.summary.partition(". ")[0].rstrip("."))
 
 
 def test_status_row_shows_whether_the_next_run_is_ready() -> None:
@@ -320,17 +322,25 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     waiting = replace(view.runs["canonical"], phase="waiting", workload_start_ns=0, outcome=None)
     for step, runs, more, said in (
         ("remedies", {"canonical": waiting}, {}, "ready"),
-        ("remedies", {}, {"running_sides": ("broken",), "queued_variants": ("canonical",)}, "after the broken run"),
+        ("remedies", {}, {"running_variants": ("broken",), "queued_variants": ("canonical",)}, "after the broken run"),
         (
             "remedies",
             {},
-            {"running_sides": ("broken",), "queued_variants": ("canonical",), "expected_duration_s": {"broken": 9.0}},
+            {
+                "running_variants": ("broken",),
+                "queued_variants": ("canonical",),
+                "expected_duration_s": {"broken": 9.0},
+            },
             "in about 9 s",
         ),
         (
             "remedies",
             {"broken": view.runs["broken"]},
-            {"running_sides": ("broken",), "queued_variants": ("canonical",), "expected_duration_s": {"broken": 9.0}},
+            {
+                "running_variants": ("broken",),
+                "queued_variants": ("canonical",),
+                "expected_duration_s": {"broken": 9.0},
+            },
             "in a moment",
         ),
         ("remedies", {}, {"queued_variants": ("canonical",)}, "starting"),
@@ -348,7 +358,7 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
         MOMENTS["over"],
         replace(
             MOMENTS["both run"],
-            running_sides=("broken", "canonical"),
+            running_variants=("broken", "canonical"),
             expected_duration_s={"broken": 9.0, "canonical": 9.0},
         ),
     )
@@ -356,7 +366,7 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
         for view, said in (
             (over, "this run has finished"),
             (going, f"this run is in progress, about {going.remaining_s(step):.0f} s left"),
-            (replace(going, running_sides=()), "this run is in progress"),  # a recording
+            (replace(going, running_variants=()), "this run is in progress"),  # a recording
             (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
         ):
             row = "".join(text for text, _ in render_presenter_status(view, ui_at(step)))

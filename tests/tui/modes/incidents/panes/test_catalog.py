@@ -53,7 +53,7 @@ def test_invalid_spec_shows_its_error() -> None:
 
 
 def test_running_incident_is_marked_when_not_selected() -> None:
-    running = replace(OVER, running_sides=("broken",), queued_variants=("canonical",))
+    running = replace(OVER, running_variants=("broken",), queued_variants=("canonical",))
     background_view = ui_state(screen="incidents", slug="lock-leak-crash")
     other = replace(OVER, incident=None, runs={}, background_view=running)
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, background_view, 70, 40)]

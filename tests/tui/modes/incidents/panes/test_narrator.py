@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import CatalogEntry, list_entries
-from scenarios.records.outcome import Violations
+from scenarios.records.outcome import ViolationSummary
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import with_fields
@@ -171,7 +171,7 @@ def test_long_narration_drops_whole_statements() -> None:
 def test_run_with_a_verdict_is_not_narrated_as_running() -> None:
     assert (
         "the fixed run passed"
-        in current_sentence(replace(incidents_at(), running_sides=("broken", "canonical")), UIS["run"])[0]
+        in current_sentence(replace(incidents_at(), running_variants=("broken", "canonical")), UIS["run"])[0]
     )
 
 
@@ -188,7 +188,9 @@ def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
     over = incidents_at()
     run = over.runs["canonical"]
     assert run.outcome is not None
-    late = replace(run, outcome=replace(run.outcome, verdict="FAIL", violations=Violations(38, {"not_served": 38}, ())))
+    late = replace(
+        run, outcome=replace(run.outcome, verdict="FAIL", violations=ViolationSummary(38, {"not_served": 38}, ()))
+    )
     view = replace(over, runs={**over.runs, "canonical": late})
     assert current_sentence(view, UIS["run"])[0].startswith("The fixed run also had 38 violations, which is unexpected")
     assert " ".join(lines(rows(view, UIS["run"], 80, 2))).split()[-4:] == ["v", "to", "rerun", "both."]
@@ -256,7 +258,7 @@ def test_skipped_fault_result_is_explained() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
-    harmless = replace(run.outcome, violations=Violations(0, {}, ()))
+    harmless = replace(run.outcome, violations=ViolationSummary(0, {}, ()))
     calm = replace(view, runs={"broken": replace(run, answers=("nothing",), outcome=harmless)})
     assert current_sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the run had no violations")
 
@@ -292,7 +294,7 @@ def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
-    harmless = replace(run.outcome, manual_action_log=("kill w1",), violations=Violations(0, {}, ()))
+    harmless = replace(run.outcome, manual_action_log=("kill w1",), violations=ViolationSummary(0, {}, ()))
     killed = ObservedFault(-1, "kill", "w1", "hand", None, run.workload_start_ns + 1)
     left = replace(
         run, ended_ns=run.workload_start_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
@@ -322,7 +324,7 @@ def test_equal_results_are_reported_once() -> None:
     for side, run in view.runs.items():
         assert run.outcome is not None
         harmless = replace(
-            run.outcome, verdict="VACUOUS", manual_action_log=("kill w1",), violations=Violations(0, {}, ())
+            run.outcome, verdict="VACUOUS", manual_action_log=("kill w1",), violations=ViolationSummary(0, {}, ())
         )
         runs[side] = replace(run, outcome=harmless)
     assert current_sentence(replace(view, runs=runs), UIS["run"])[0].startswith(

@@ -35,8 +35,8 @@ def test_no_layout_if_cells_do_not_fit() -> None:
 @pytest.mark.parametrize(("width", "height"), [(98, 16), (78, 9), (58, 11)])
 def test_note_is_shown_below_the_cells(width: int, height: int) -> None:
     shown = lines(broken.rows(view_of("gossip-storm", storm()), UI, width, height))
-    assert storm().view.note
-    assert any(storm().view.note in line for line in shown)
+    assert storm().view_spec.note
+    assert any(storm().view_spec.note in line for line in shown)
 
 
 def test_cell_text_matches_its_colour() -> None:

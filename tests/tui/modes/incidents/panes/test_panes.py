@@ -24,14 +24,14 @@ from tui.modes.incidents.panes.narrator import current_sentence
 from tui.modes.incidents.panes.run_status import abbreviate_run_state, describe_run_state, notable_settings
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
-from tui.modes.incidents.state import SIDES
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 OVER = incidents_at()
-EMPTY_RUN = replace(OVER, runs={"broken": RunView()}, running_sides=("broken",))
+EMPTY_RUN = replace(OVER, runs={"broken": RunView()}, running_variants=("broken",))
 
 
 def with_outcome(**fields: object) -> IncidentView:
@@ -46,7 +46,7 @@ def crowded() -> IncidentView:
     lines += [{"mono_ns": 500 + i, "kind": "charged", "order": f"o-{i:03}", "caller": "w2"} for i in (7, 77, 177)]
     opened = replace(OVER.runs["broken"].description, initial_row_ids=())  # type: ignore[arg-type]
     run = apply_updates(RunView(), (opened, RecordLines("ledger/payd.jsonl", 1, tuple(lines))))
-    return replace(OVER, runs={"broken": run}, running_sides=("broken",))
+    return replace(OVER, runs={"broken": run}, running_variants=("broken",))
 
 
 VIEWS = {
@@ -72,7 +72,7 @@ LISTED = tuple(
         line, implemented=False, spec_error="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`"
     )
     if line.number == 1
-    else replace(line, last_verdicts={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
+    else replace(line, last_verdicts={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(VARIANTS, NO_RUN))
     if line.number == 2
     else line
     for line in initial_incident_view().catalog
@@ -109,7 +109,7 @@ UIS = {
 
 
 def render_rows(name: str, view: IncidentView, ui: UiState, width: int = 120, height: int = 36) -> list[Row]:
-    rows: list[Row] = MODES.load_selector(name)(view, ui, width, height)
+    rows: list[Row] = MODES.load_renderer(name)(view, ui, width, height)
     return rows
 
 
@@ -212,7 +212,7 @@ def test_rows_are_aligned_on_both_sides(width: int, height: int) -> None:
     rows = {name: cells for name, cells in canonical.rows.items() if name != "order-1004"} | {"order-9999": {}}
     view = replace(OVER, runs={**OVER.runs, "canonical": replace(canonical, rows=dict(reversed(rows.items())))})
     for moment in (OVER, incidents_at(1.6), view):
-        broken, canonical_ = (text_of(side, moment, width=width, height=height) for side in SIDES)
+        broken, canonical_ = (text_of(side, moment, width=width, height=height) for side in VARIANTS)
         assert [re.findall("order-[0-9]+", line) for line in broken] == [
             re.findall("order-[0-9]+", line) for line in canonical_
         ]
@@ -265,7 +265,7 @@ def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
     run = apply_updates(
         RunView(), (first, RecordLines("ledger/banka.jsonl", 1, (*promised, *ended)), Clock(4 * second_ns, 0))
     )
-    view = replace(OVER, runs={"broken": run}, running_sides=("broken",))
+    view = replace(OVER, runs={"broken": run}, running_variants=("broken",))
     lines = text_of("broken", view, width=78)
     assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "3.9", "s"]
     assert next(line.split()[1] for line in lines if line.startswith(" A1 ")) == "–"
@@ -316,7 +316,7 @@ def test_timelines_share_one_scale() -> None:
 def test_manual_fault_is_distinguished_from_spec_faults() -> None:
     run = incidents_at(1.6).runs["broken"]
     fault = ObservedFault(-1, "kill", "w2", "hand", None, run.workload_start_ns + 10**9)
-    view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, running_sides=("broken",))
+    view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, running_variants=("broken",))
     assert any("kill w2 (you)" in line for line in text_of("incident_timeline", view, width=100))
     assert "modified manually" in text_of("broken", view)[0]
 
@@ -335,7 +335,7 @@ def test_pending_setting_is_not_attributed_to_the_last_run() -> None:
     assert "→ next run" in heading
     assert next(line for line in lines if "fencing" in line).split() == ["▸", "fencing", "→on", "on", "live"]
     assert next(line for line in lines if "ttl_ms" in line).split() == ["ttl_ms", "→500", "1000"]
-    begun = replace(chosen, runs={}, running_sides=("broken",))
+    begun = replace(chosen, runs={}, running_variants=("broken",))
     assert notable_settings(begun, "broken")[0] == ("fencing", "on", True)
     assert "next run" not in text_of("incident_settings", begun)[0]
 
@@ -430,7 +430,7 @@ def test_run_state_texts() -> None:
 
 def test_recorded_pair_is_small() -> None:
     assert (Path(__file__).parents[3] / "golden" / "pair.runs").stat().st_size < 100_000
-    assert SIDES == tuple(load_recorded_runs().news)
+    assert VARIANTS == tuple(load_recorded_runs().news)
 
 
 def test_long_names_are_truncated_at_the_front() -> None:
@@ -451,17 +451,18 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
     run = view.runs["broken"]
     assert run.description is not None
     here, there = (
-        Column(title="here", of="history:ok", show="value"),
-        Column(title="there", of="history:ok", show="value", same_as="here"),
+        Column(title="here", source="history:ok", show="value"),
+        Column(title="there", source="history:ok", show="value", same_as="here"),
     )
-    declared = View(title="keys", rows="key", column=(here, there))
+    declared = View(title="keys", row_field="key", columns=(here, there))
     rows = {
         "alike": {0: Cell(["db1", "db2"], 1), 1: Cell(["db1", "db2"], 1)},
         "apart": {0: Cell("v1", 1), 1: Cell("v2", 1)},
         "alone": {1: Cell("v3", 1)},
     }
     view = replace(
-        view, runs={"broken": replace(run, description=replace(run.description, view=declared), rows=rows, counters=())}
+        view,
+        runs={"broken": replace(run, description=replace(run.description, view_spec=declared), rows=rows, counters=())},
     )
     lines = [
         "".join(part for part, _ in line).split()

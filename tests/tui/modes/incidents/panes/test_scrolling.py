@@ -14,7 +14,7 @@ from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
 from tui.modes.incidents.panes import broken, differences
-from tui.modes.incidents.state import DIFFERENCES_PANE, SIDES, IncidentState
+from tui.modes.incidents.state import DIFFERENCES_PANE, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 
 ROWS = 40
@@ -32,7 +32,7 @@ def zoomed(kind: str) -> Bench:
 
 def visible_rows(bench: Bench) -> set[str]:
     pane = differences if bench.focused_pane() == "differences" else broken
-    rows = pane.rows(bench.store.get(IncidentView), bench.ui, 78, 16)
+    rows = pane.rows(bench.store.mode_view(IncidentView), bench.ui, 78, 16)
     return {found[1] for row in rows if (found := re.match(r" +(u\d+|row \d+)", "".join(text for text, _ in row)))}
 
 
@@ -50,14 +50,14 @@ def test_keys_reach_every_row_of_a_zoomed_table(kind: str, key: str) -> None:
 @pytest.mark.parametrize("kind", ["table", "strips", "differences"])
 def test_scrolling_stops_at_the_last_row(kind: str) -> None:
     bench = zoomed(kind)
-    process = bench.ui.of(IncidentState).process
+    process = bench.ui.mode_state(IncidentState).process
     last_page = visible_rows(bench.press("end"))
     assert visible_rows(bench.press("pagedown", "down")) == last_page
     assert len(visible_rows(bench.press("up")) - last_page) == 1
-    assert bench.ui.of(IncidentState).process == process
+    assert bench.ui.mode_state(IncidentState).process == process
 
 
 def test_arrows_select_a_process_if_the_zoomed_table_fits() -> None:
-    bench = Bench(pair(3, {side: set() for side in SIDES})).press("z")
-    process = bench.ui.of(IncidentState).process
-    assert bench.press("down").ui.of(IncidentState).process != process
+    bench = Bench(pair(3, {side: set() for side in VARIANTS})).press("z")
+    process = bench.ui.mode_state(IncidentState).process
+    assert bench.press("down").ui.mode_state(IncidentState).process != process

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.records.outcome import Outcome, Violations
+from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import old_configuration, seedless, view_of
 from tests.tui.row_text import joined_text, line_with, lines, style_of
@@ -68,6 +68,6 @@ def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:
 
 def test_passing_run_has_no_red_values() -> None:
     run = seedless()
-    passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", Violations(0, {}, ()), {}, {}, 1.0, "")
+    passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", ViolationSummary(0, {}, ()), {}, {}, 1.0, "")
     assert "exits 2 ✖" in joined_text(render_racks(run, UiState(), 58, 8))
     assert "exits 2 ▒" in joined_text(render_racks(replace(run, outcome=passed), UiState(), 58, 8))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.records.outcome import Violations
+from scenarios.records.outcome import ViolationSummary
 from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import run_of, started, view_of, with_late_setting
@@ -49,14 +49,14 @@ def test_changed_setting_is_shown_with_its_result(
     run = view.runs["broken"]
     assert run.outcome is not None
     toggles = run.outcome.settings | {"fencing": "on"}
-    outcome = replace(run.outcome, settings=toggles, verdict=verdict, violations=Violations(count, {}, ()))
+    outcome = replace(run.outcome, settings=toggles, verdict=verdict, violations=ViolationSummary(count, {}, ()))
     view = replace(
         view,
         runs={**view.runs, "broken": replace(run, settings=toggles, outcome=outcome)},
         baseline_violations=baseline_violations,
     )
     assert told(view).strip() == f"BROKEN fencing off → on: {said}"
-    assert told(replace(view, running_sides=("broken",))).startswith("▸BROKEN [")
+    assert told(replace(view, running_variants=("broken",))).startswith("▸BROKEN [")
     assert view.incident is not None
     half = replace(view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")))
     assert (
@@ -81,7 +81,7 @@ def test_result_of_many_settings_is_not_truncated(turned: dict[str, str], named:
     run = view.runs["broken"]
     assert run.outcome is not None
     outcome = replace(
-        run.outcome, settings=run.outcome.settings | turned, verdict="PASS", violations=Violations(0, {}, ())
+        run.outcome, settings=run.outcome.settings | turned, verdict="PASS", violations=ViolationSummary(0, {}, ())
     )
     view = replace(
         view,
@@ -119,5 +119,5 @@ def test_inconclusive_manual_run_lists_unmet_conditions() -> None:
     assert told(replace(over, runs={"broken": replace(run, outcome=long)})).strip() == (
         "BROKEN inconclusive. Not met: 1 condition, see VERDICT (tab)"
     )
-    harmless = replace(outcome, violations=Violations(0, {}, ()))  # then the pane of the verdict has room for it
+    harmless = replace(outcome, violations=ViolationSummary(0, {}, ()))  # then the pane of the verdict has room for it
     assert told(replace(over, runs={"broken": replace(run, outcome=harmless)})).startswith("▸BROKEN [")

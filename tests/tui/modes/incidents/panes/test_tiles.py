@@ -14,7 +14,7 @@ from tui.state import UiState
 
 def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
     """Extract one tile's title and lines."""
-    count = len(run.view.column)
+    count = len(run.view_spec.columns)
     cells = (width - 1 - tiles.TILE_GAP * (count - 1)) // count
     begin = 1 + number * (cells + tiles.TILE_GAP)
     return [
@@ -84,8 +84,8 @@ def test_tiles_are_aligned_on_both_sides() -> None:
 
 def test_note_explains_glyphs_and_small_pane_uses_a_table() -> None:
     view = view_of("one-quorum-stale", carts())
-    assert carts().view.note
-    assert carts().view.note in joined_text(broken.rows(view, UiState(), 58, 12))
+    assert carts().view_spec.note
+    assert carts().view_spec.note in joined_text(broken.rows(view, UiState(), 58, 12))
     small = broken.rows(view, UiState(), 36, 9)
     assert "carts" in joined_text(small)
     assert style_of(broken.rows(view, UiState(), 58, 12), "✖") == "bad"
@@ -94,7 +94,7 @@ def test_note_explains_glyphs_and_small_pane_uses_a_table() -> None:
 def test_note_stays_visible_when_tiles_are_full() -> None:
     """A hundred spaced glyphs would fit only without the note."""
     shown = lines(broken.rows(view_of("local-quorum-divergence", oceans_apart()), UiState(), 78, 8))
-    assert shown[-1].strip() == oceans_apart().view.note
+    assert shown[-1].strip() == oceans_apart().view_spec.note
     assert len(shown) <= 8
 
 

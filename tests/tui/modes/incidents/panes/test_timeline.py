@@ -121,10 +121,10 @@ def test_default_selection_waits_for_the_fault_target() -> None:
     """Clients are known before servers have started."""
     ui = ui_state(screen="run", slug="gc-false-positive")
     starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), workload_start_ns=0))
-    assert reconcile_selection(ui, starting).of(IncidentState).process == ""
+    assert reconcile_selection(ui, starting).mode_state(IncidentState).process == ""
     working = view_of("gc-false-positive", run_of("gc-false-positive", started([f"db{i}" for i in range(1, 7)]), 1_000))
-    assert reconcile_selection(ui, working).of(IncidentState).process == "db3"
-    assert reconcile_selection(with_fields(ui, process="w1"), working).of(IncidentState).process == "w1"
+    assert reconcile_selection(ui, working).mode_state(IncidentState).process == "db3"
+    assert reconcile_selection(with_fields(ui, process="w1"), working).mode_state(IncidentState).process == "w1"
 
 
 @pytest.mark.parametrize(

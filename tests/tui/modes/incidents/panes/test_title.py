@@ -31,7 +31,7 @@ def test_small_terminal_keeps_the_verdicts() -> None:
 
 
 def test_verdict_order_is_stable_during_shutdown() -> None:
-    leaving = replace(OVER, running_sides=("canonical",))
+    leaving = replace(OVER, running_variants=("canonical",))
     assert text_of("incident_title", leaving, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
@@ -57,7 +57,7 @@ def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
         view,
         incident=card,
         runs={**view.runs, "broken": over},
-        running_sides=("canonical",),
+        running_variants=("canonical",),
         expected_duration_s={"canonical": 24.0},
     )
     assert text_of("incident_title", alone, width=80)[0].startswith(" ╱╱ 10 local-quorum-divergence │ fixed 2/~24 s ")

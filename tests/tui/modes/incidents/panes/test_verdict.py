@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.records.outcome import Violations
+from scenarios.records.outcome import ViolationSummary
 from tests.tui.builders import with_fields
 from tests.tui.modes.incidents.panes.test_panes import OVER, UIS, VIEWS, text_of
 
@@ -42,7 +42,9 @@ def test_large_numbers_match_the_verdict_format() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
     outcome = replace(
-        run.outcome, violations=Violations(2_015, {"mailed_twice": 2_015}, ()), metrics={"mails": 4_035.0, "rate": 7.5}
+        run.outcome,
+        violations=ViolationSummary(2_015, {"mailed_twice": 2_015}, ()),
+        metrics={"mails": 4_035.0, "rate": 7.5},
     )
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
     assert (
@@ -63,7 +65,7 @@ def test_conditions_are_complete_or_counted() -> None:
     outcome = replace(
         run.outcome,
         verdict="PASS",
-        violations=Violations(0, {}, ()),
+        violations=ViolationSummary(0, {}, ()),
         coverage={"it was cut": True, "it was slow": True, long: False},
     )
     view = replace(OVER, runs={"broken": replace(run, outcome=outcome)})

@@ -70,7 +70,7 @@ Pane = Callable[[ClusterView, UiState, int, int], list[Row]]
 
 
 def pane_of(name: str) -> Pane:
-    rows: Pane = MODES.load_selector(name)
+    rows: Pane = MODES.load_renderer(name)
     return rows
 
 

@@ -24,7 +24,7 @@ SAMPLES = [pytest.param(build(), id=name) for name, build in views.ALL.items() i
 
 
 def shown(view: ClusterView) -> dict[str, object]:
-    return {pane: MODES.load_selector(pane)(view, ui_state(), 120, 30) for pane in PANES}
+    return {pane: MODES.load_renderer(pane)(view, ui_state(), 120, 30) for pane in PANES}
 
 
 @pytest.mark.parametrize("view", SAMPLES)

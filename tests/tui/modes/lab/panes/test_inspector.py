@@ -51,8 +51,10 @@ def test_peers_show_both_directions_of_suspicion() -> None:
     view = sample.split_brain()
     state = view.nodes["n4"].state
     assert state is not None
-    about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.beliefs)
-    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), ui_state(selected_node="n4"), 100, 400)
+    about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.peer_statuses)
+    rows = inspector.rows(
+        fold(view, sample.replace(state, peer_statuses=about)), ui_state(selected_node="n4"), 100, 400
+    )
     assert line_with(rows, "peer ").split() == [
         "peer",
         "φ",
@@ -78,7 +80,7 @@ def test_disk_clock_and_warnings_are_shown() -> None:
     plan = FaultPlan(nodes=(NodeFault("n2", disk="hang", skew_us=-500_000),))
     events = [
         sample.replace(state, disk_busy_us=900_000, fsync_us=12_000, skew_us=-500_000, proposals_waiting=1),
-        sample.e.PlanChanged(view.now_us, plan, (sample.names(5),)),
+        sample.e.FaultPlanChanged(view.now_us, plan, (sample.names(5),)),
         sample.e.NodeWarning("n2", view.now_us, "a wrong secret"),
         sample.e.ClockGap("n2", view.now_us, 3_000_000),
     ]

@@ -12,7 +12,7 @@ from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
 
 def later(view: ClusterView, by_us: int, *events: e.Event) -> ClusterView:
-    return fold_all(view, [*events, e.Heartbeat(view.now_us + by_us, 0)])
+    return fold_all(view, [*events, e.SupervisorTick(view.now_us + by_us, 0)])
 
 
 def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
@@ -39,7 +39,7 @@ def test_overlap_is_reported_after_old_leader_steps_down() -> None:
 
 
 def test_duration_is_independent_of_pace() -> None:
-    slow = fold_all(views.healthy(), [e.PlanChanged(views.NOW, FaultPlan(4, pace=0.1), (views.names(5),))])
+    slow = fold_all(views.healthy(), [e.FaultPlanChanged(views.NOW, FaultPlan(4, pace=0.1), (views.names(5),))])
     assert "were both leader for 160 ms of lab time" in describe_recent_leader_change(deposed(slow, 1_600 * MS))
 
 

@@ -54,7 +54,9 @@ def test_no_side_of_a_cut_has_a_quorum() -> None:
     assert state is not None
     resigned = sample.replace(state, role="follower", leader=None, progress=(), quorum_age_us=-1)
     resigns = sample.e.RoleReported("n3", now, "follower", 8, None, "hears no quorum")
-    text = told(fold_all(view, [*sample.cut(now, 1, *sides), resigned, resigns, sample.e.Heartbeat(now + SECOND, 1)]))
+    text = told(
+        fold_all(view, [*sample.cut(now, 1, *sides), resigned, resigns, sample.e.SupervisorTick(now + SECOND, 1)])
+    )
     assert "2 on side A, 2 on side B and 1 on side C; a quorum is 3 of 5." in text
 
 
@@ -116,10 +118,10 @@ def test_a_slow_disk_is_named_and_so_is_the_leaders_own() -> None:
     table = sample.progress({"n1": 1204, "n2": 1204, "n4": 1205, "n5": 1204}, 1205)
     slow = tuple(NodeFault(node, disk="slow", disk_delay_us=200 * MS) for node in ("n1", "n2", "n5"))
     waiting = sample.replace(state, last_index=1205, progress=table)
-    view = fold_all(view, [waiting, sample.e.PlanChanged(now, FaultPlan(nodes=slow), (sample.names(5),))])
+    view = fold_all(view, [waiting, sample.e.FaultPlanChanged(now, FaultPlan(nodes=slow), (sample.names(5),))])
     assert "The entry must reach 3 of 5 voters; only n3 and n4 have it. n1, n2 and n5: disk adds 200 ms" in told(view)
     hung = FaultPlan(nodes=(*slow, NodeFault("n3", disk="hang")))
-    view = fold(view, sample.e.PlanChanged(now, hung, (sample.names(5),)))
+    view = fold(view, sample.e.FaultPlanChanged(now, hung, (sample.names(5),)))
     assert "only n4 has it. n3's own disk hangs" in told(view)
 
 

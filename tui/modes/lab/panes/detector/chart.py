@@ -76,7 +76,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if width < LABEL_WIDTH + TIME_COLUMNS_MIN + VALUE_WIDTH or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
         return _render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
     now_us = lab_us(view, view.now_us)
-    axis = build_time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span_index] * SECOND, width)
+    axis = build_time_axis(now_us, CHART_SPANS_S[ui.mode_state(LabState).chart_span_index] * SECOND, width)
     history = build_history(view, pair, axis.start_us)
     if not history.samples:
         return _render_notice(explain_missing_data(view, pair), ui, width, height)
@@ -260,7 +260,7 @@ def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: Peer
         (pair.peer, "title"),
         (" ↑ ↓", "key"),
     ]
-    left += [("   a", "key"), (" auto", "dim")] if ui.of(LabState).observer_node else [("   (auto)", "dim")]
+    left += [("   a", "key"), (" auto", "dim")] if ui.mode_state(LabState).observer_node else [("   (auto)", "dim")]
     verdict, details = _verdict_spans(view, ui, pair, sample)
     while details and width_of([*left, *details, verdict]) + 3 > width:
         details.pop()

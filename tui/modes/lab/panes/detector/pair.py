@@ -11,7 +11,7 @@ from typing import NamedTuple
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.view import ClusterView, Connectivity
+from cluster.telemetry.view import ClusterView, Connectivity, SuspicionOutcome
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 
@@ -32,7 +32,7 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     """Return the pair that the chart shows, or None if the cluster has fewer than two nodes."""
     if len(view.nodes) < 2:
         return None
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if not state.observer_node and (pair := most_notable_pair(view)) is not None:
         return pair
     peer = state.selected_node if state.selected_node in view.nodes else next(iter(view.nodes))
@@ -56,7 +56,7 @@ def most_notable_pair(view: ClusterView) -> NodePair | None:
     false_suspicions = [
         verdict
         for verdict in view.verdicts
-        if verdict.truth == "false"
+        if verdict.outcome == SuspicionOutcome.FALSE_POSITIVE
         and lab_us(view, verdict.at_us) >= since_us
         and {verdict.observer, verdict.subject} <= view.nodes.keys()
     ]

@@ -6,7 +6,7 @@ That node is called the observer. Below the list are its heartbeat statistics fo
 from __future__ import annotations
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.events import Belief
+from cluster.telemetry.events import PeerStatus
 from cluster.telemetry.heartbeat_reports import peer_samples
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
@@ -25,7 +25,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[(" no peers", "dim")]], width, height, ascii=ui.ascii)
     observer = view.nodes[pair.observer]
     report = observer.state if observer.process == "up" else None
-    beliefs = {belief.node: belief for belief in report.beliefs} if report is not None else {}
+    beliefs = {belief.node: belief for belief in report.peer_statuses} if report is not None else {}
     nodes = sorted_by_number(view.nodes)
     statistics = _render_statistics_rows(view, pair) if height >= STATISTICS_HEIGHT_MIN else []
     list_rows = height - len(statistics) - 1
@@ -52,7 +52,7 @@ def _render_statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
     ]
 
 
-def _render_node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: Belief | None) -> Row:
+def _render_node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: PeerStatus | None) -> Row:
     state = display_states(view)[node]
     is_selected = node == pair.peer
     value: Span

@@ -21,7 +21,7 @@ from cluster.core.types import MS, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
 from cluster.telemetry.outages import Outage, peer_outages, process_outages
-from cluster.telemetry.view import VERDICTS_MAX, ClusterView
+from cluster.telemetry.view import SUSPICIONS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
 # A longer gap between two samples means that samples were lost, together with the heartbeat arrivals that they listed.
@@ -115,12 +115,12 @@ def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: lis
     # This happens when the observer is starved of CPU time, because it excludes its own pauses from the silence. If
     # a heartbeat arrives before the next sample, the pause appears in no sample. `_find_convictions` then overestimates
     # the silence and computes a conviction that never happened.
-    is_complete = len(view.verdicts) < VERDICTS_MAX
+    is_complete = len(view.verdicts) < SUSPICIONS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
     reported_convictions_us = [
         lab_us(view, verdict.at_us)
         for verdict in view.verdicts
-        if verdict.convicted and (verdict.observer, verdict.subject) == pair
+        if verdict.is_suspected and (verdict.observer, verdict.subject) == pair
     ]
 
     def is_unconfirmed(silence: Silence) -> bool:

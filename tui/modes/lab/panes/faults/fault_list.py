@@ -39,7 +39,7 @@ INJECT_HINT: Row = (
 
 def selected_fault_id(view: ClusterView, ui: UiState) -> int:
     """Return the id of the selected fault, else of the newest active fault, else 0."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     if state.selected_fault_id in view.faults:
         return state.selected_fault_id
     return max(view.faults, default=0)

@@ -93,7 +93,7 @@ def _render_observer_row(
     layout: ColumnLayout,
     label_width: int,
 ) -> list[Span]:
-    is_selected = ui.of(LabState).selected_node in observers
+    is_selected = ui.mode_state(LabState).selected_node in observers
     name = observers[0] if len(observers) == 1 else f"{observers[0]}+"
     letter = side_letter(view.nodes[observers[0]].side)
     spans: list[Span] = [("▸" if is_selected else " ", "cursor")]

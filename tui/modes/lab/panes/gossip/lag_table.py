@@ -57,7 +57,7 @@ def compute_lag_table(view: ClusterView) -> LagTable:
         if state is None or node.process != "up" or view.now_us - state.at_us > STATE_AGE_MAX_US:
             continue
         row: dict[NodeId, int] = {}
-        for belief in state.beliefs:
+        for belief in state.peer_statuses:
             subject = belief.node
             generation, heartbeat, version, at_us = newest[subject]
             if belief.generation != generation:
@@ -103,12 +103,12 @@ def _find_newest_copies(view: ClusterView) -> dict[NodeId, _NewestCopy]:
 @memoize_last_per_node
 def _rank_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_HeartbeatRank, ...]:
     """Rank the heartbeat that one report, `state`, holds for each of `nodes`."""
-    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
+    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_HEARTBEAT_RANK) for node in nodes])
 
 
 @memoize_last_per_node
 def _rank_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_KeyVersionRank, ...]:
     """Rank the key version that one report, `state`, holds for each of `nodes`."""
-    known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
+    known = {belief.node: (belief.generation, belief.version) for belief in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_KEY_VERSION_RANK) for node in nodes])

@@ -40,7 +40,7 @@ def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
     for name in current_observers(view):
         state = view.nodes[name].state
         assert state is not None, "an observer has reported"
-        for belief in state.beliefs:
+        for belief in state.peer_statuses:
             if belief.node in alive:
                 bucket = suspect if not belief.alive else unknown if belief.phi_tenths < 0 else alive
                 bucket[belief.node].append(name)
@@ -72,7 +72,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         (
             index
             for index, group in enumerate(groups)
-            if any(each.subject == ui.of(LabState).selected_node for each in group)
+            if any(each.subject == ui.mode_state(LabState).selected_node for each in group)
         ),
         0,
     )
@@ -113,7 +113,7 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
             f"seen alive by {join_names(first.seen_alive_by, max(3, width // 16)) if len(group) == 1 else 'the others'}"
         )
     state = display_states(view)[first.subject] if len(group) == 1 else ""
-    prefix = ("▸" if ui.of(LabState).selected_node in subjects else " ") + (
+    prefix = ("▸" if ui.mode_state(LabState).selected_node in subjects else " ") + (
         f"{node_glyph(state, ui.ascii)} " if state else "  "
     )
     text = f"{names} ({_describe_actual_state(view, first.subject)}): {', '.join(parts)}"

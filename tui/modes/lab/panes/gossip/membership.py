@@ -51,7 +51,7 @@ def group_by_live_set(view: ClusterView) -> list[Band]:
 def _live_set(view: ClusterView, node: NodeId) -> tuple[NodeId, ...]:
     state = view.nodes[node].state
     assert state is not None, "an observer has reported"
-    return tuple(sorted_by_number([node, *(belief.node for belief in state.beliefs if belief.alive)]))
+    return tuple(sorted_by_number([node, *(belief.node for belief in state.peer_statuses if belief.alive)]))
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:

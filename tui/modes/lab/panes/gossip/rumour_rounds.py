@@ -70,7 +70,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
         return fit(_render_no_rumour_hint(view, ui, width), width, height, ascii=ui.ascii)
-    spread = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour_index), len(view.rumours) - 1)])
+    spread = group_by_round(
+        view, view.rumours[-1 - min(max(0, ui.mode_state(LabState).rumour_index), len(view.rumours) - 1)]
+    )
     nodes = sorted_by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
@@ -110,7 +112,7 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
         late = report.at_us - rumour.began_us
         number = 0 if report.node == rumour.origin else max(1, -(-late // interval))
         learned.setdefault(report.node, (number, report.sender))
-    blocked = {link.lease for link in view.plan.links if link.cut}
+    blocked = {link.fault_id for link in view.plan.links if link.cut}
     began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
     current_round = max(0, (view.now_us - rumour.began_us) // interval)
@@ -136,7 +138,7 @@ def _render_title(view: ClusterView, ui: UiState, spread: RumourSpread, width: i
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
     if len(view.rumours) > 1:
-        index = min(max(0, ui.of(LabState).rumour_index), len(view.rumours) - 1) + 1
+        index = min(max(0, ui.mode_state(LabState).rumour_index), len(view.rumours) - 1) + 1
         spans += [
             (f" · {index} of {len(view.rumours)}  ", "dim"),
             ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),

@@ -62,7 +62,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     columns = _columns_that_fit(width, spell_roles=spell_roles)
     heading = _render_heading(columns, ui, spell_roles=spell_roles)
     body = _render_node_rows(view, ui, shown, columns, width, spell_roles=spell_roles)
-    focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).selected_node), 0)
+    focus = next((y for y, (node, _) in enumerate(body) if node == ui.mode_state(LabState).selected_node), 0)
     available = max(1, height - 1)
     if len(body) <= available or available == 1:
         return fit([heading, *(body[y][1] for y in window_around(len(body), focus, available))], width, height)
@@ -76,7 +76,7 @@ def nodes_in_display_order(view: ClusterView, ui: UiState) -> list[NodeId]:
 
     If no node matches, return all nodes: the event log shares the filter, so the user is probably searching the log.
     """
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     all_nodes = sorted_by_number(view.nodes)
     matching = [
         node
@@ -153,7 +153,7 @@ def _render_node_rows(
     *,
     spell_roles: bool,
 ) -> list[tuple[NodeId, Row]]:
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     states = display_states(view)
     suspicion = highest_phi_by_node(view)
     highest_commit = max((_commit_index(node) for node in view.nodes.values()), default=0)
@@ -195,7 +195,7 @@ def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, st
     quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
-    count = f" {quorum.voter_count}/{len(voters_of(view))} "
+    count = f" {quorum.usable_voter_count}/{len(voters_of(view))} "
     head = [
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),
@@ -320,7 +320,7 @@ def describe_pending_membership_change(view: ClusterView, node: NodeId) -> str:
         return "catching up"
     if group.is_voter(node) and node not in target_voters:
         return "leaving" if group.outgoing else "will leave"
-    if not view.group.committed and node in group.learners:
+    if not view.group.is_committed and node in group.learners:
         return "joining"
     return ""
 

@@ -114,7 +114,7 @@ def _render_number_matrix(
             spans += [(separator, "bad"), (" " * (column_width - 1 - len(text)), ""), (text, style), (" ", "")]
         return tuple(spans)
 
-    names = [(node, "cursor" if node == ui.of(LabState).selected_node else "axis") for node in nodes]
+    names = [(node, "cursor" if node == ui.mode_state(LabState).selected_node else "axis") for node in nodes]
     body = [row(("", ""), names)]
     for name, observer in zip(names, nodes, strict=True):
         body.append(row(name, _format_phi_values(view, ui, observer, tuple(nodes))))
@@ -151,7 +151,7 @@ def _number_style(phi_tenths: int, threshold: float) -> str:
 
 def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -> list[Row]:
     """Draw φ as shades, two characters per pair of nodes, with a separator between partition sides."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     sides = [view.nodes[node].side for node in nodes]
     separator = "│" if not ui.ascii else "|"
     head: list[Span] = [(" " * LABEL_WIDTH, "")]

@@ -1,14 +1,14 @@
 """The text below the PHI SUSPICION matrix: which nodes are suspected, which will be next, and what changed recently.
 
 One node (the *observer*) *suspects* another (the *subject*) once its failure detector has marked that node down. A
-`VerdictView` records that an observer started or stopped suspecting a subject.
+`ClassifiedSuspicion` records that an observer started or stopped suspecting a subject.
 """
 
 from __future__ import annotations
 
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, VerdictView
+from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOutcome
 from tui.modes.lab.connectivity import report_age_us
 from tui.modes.lab.panes.summary_bar import format_phi
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction
@@ -52,7 +52,7 @@ def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
         if verdict.observer not in report_by_node or verdict.at_us < report_by_node[verdict.observer].at_us:
             continue
         others = [subject for subject in suspects[verdict.observer] if subject != verdict.subject]
-        suspects[verdict.observer] = [*others, verdict.subject] if verdict.convicted else others
+        suspects[verdict.observer] = [*others, verdict.subject] if verdict.is_suspected else others
     return suspects
 
 
@@ -81,26 +81,30 @@ def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
     return row if width_of(row) <= width else row[:1]
 
 
-def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
+def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion) -> list[Span]:
     """Describe a verdict, such as `n1 suspects n2: correct`. A suspicion is correct if the subject had an outage."""
     ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
-    if not verdict.convicted:
+    if not verdict.is_suspected:
         return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
-    accuracy = "correct" if verdict.truth == "true" else "false"
+    accuracy = "correct" if verdict.outcome == SuspicionOutcome.CORRECT else "false"
     if not _is_still_suspected(view, verdict):
         return [
             (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
             (": false" if accuracy == "false" else "", "dim"),
         ]
-    latency = f" ({duration(verdict.detection_us)})" if verdict.truth == "true" and verdict.detection_us else ""
-    style = "bad" if verdict.truth == "false" else "good"
+    latency = (
+        f" ({duration(verdict.detection_us)})"
+        if verdict.outcome == SuspicionOutcome.CORRECT and verdict.detection_us
+        else ""
+    )
+    style = "bad" if verdict.outcome == SuspicionOutcome.FALSE_POSITIVE else "good"
     return [
         (f" {verdict.observer} suspects {verdict.subject}: ", ""),
         (f"{accuracy}{latency}" if accuracy == "correct" else "false suspicion", style),
     ]
 
 
-def _is_still_suspected(view: ClusterView, verdict: VerdictView) -> bool:
+def _is_still_suspected(view: ClusterView, verdict: ClassifiedSuspicion) -> bool:
     """Return whether the verdict's observer still suspects its subject."""
     observer = view.nodes.get(verdict.observer)
     state = observer.state if observer is not None else None

@@ -55,7 +55,7 @@ def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canva
         right = _left_edge(number + 1, sides, canvas.width)
         arrange = (
             _place_on_ring
-            if ui.of(LabState).layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6)
+            if ui.mode_state(LabState).layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6)
             else _place_on_grid
         )
         positions |= arrange(side, left, right - left, canvas.height)
@@ -127,7 +127,7 @@ def _draw_node(
     view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, position: Point, *, numbers_only: bool
 ) -> None:
     """Draw a node's glyph at `position`, followed by its name."""
-    lab_state = ui.of(LabState)
+    lab_state = ui.mode_state(LabState)
     x = min(position[0], canvas.width - (1 if numbers_only else 1 + len(node)))
     canvas.put(x, position[1], node_glyph(state, ui.ascii), state)
     if node == lab_state.selected_node:
@@ -150,7 +150,7 @@ def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
-        head = f"{letter}{quorum.voter_count}/{len(voters_of(view))} "
+        head = f"{letter}{quorum.usable_voter_count}/{len(voters_of(view))} "
         reason = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason
         if (
             len(shown) > 2 and len(head) + len(status) > right - left

@@ -60,7 +60,7 @@ class _SideSeparator(NamedTuple):
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the index axis, the lanes and the legend."""
-    state = ui.of(LabState)
+    state = ui.mode_state(LabState)
     voters = voters_of(view)
     if not voters:
         return fit([[("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
@@ -138,7 +138,7 @@ def _render_axis(layout: _Layout) -> list[list[Span]]:
 
 def _lanes_and_separators(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | _SideSeparator]:
     """Return the voters from top to bottom. If they are sorted by partition side, separate the sides."""
-    lab_state = ui.of(LabState)
+    lab_state = ui.mode_state(LabState)
     states = {v: view.nodes[v].state for v in voters}
 
     def commit(node: NodeId) -> int:
@@ -220,7 +220,7 @@ def _pad_to_column(text: str, column_width: int) -> str:
 
 
 def _render_lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
-    lab_state = ui.of(LabState)
+    lab_state = ui.mode_state(LabState)
     state = layout.display_states[node.node]
     is_selected = node.node == lab_state.selected_node
     marked = node.node in lab_state.marked_nodes

@@ -53,7 +53,7 @@ def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int,
             [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
         )
     free_rows = height - len(lines)
-    focus = next((index for index, peer in enumerate(peers) if peer.node == ui.of(LabState).selected_node), 0)
+    focus = next((index for index, peer in enumerate(peers) if peer.node == ui.mode_state(LabState).selected_node), 0)
     shown = window_around(len(peers), focus, free_rows)
     worst = max((_lag_in_entries(leader, peer) or 0 for peer in peers), default=0)
     scale = max(LAG_SCALE_MIN, worst)
@@ -107,7 +107,7 @@ def _render_follower(
 ) -> list[Span]:
     lag = _lag_in_entries(leader, peer)
     has_all_committed = peer.match_index >= leader.commit
-    is_selected = peer.node == ui.of(LabState).selected_node
+    is_selected = peer.node == ui.mode_state(LabState).selected_node
     is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
         ("▸" if is_selected else " ", "cursor"),

@@ -17,7 +17,7 @@ _LINES_PER_FIELD_MAX = 12
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    server = find_server(view, ui.of(LabState).selected_node)
+    server = find_server(view, ui.mode_state(LabState).selected_node)
     if view.lab is None or server is None:
         return []
     node = view.nodes[server.node]

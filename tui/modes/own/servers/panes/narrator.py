@@ -55,7 +55,7 @@ def _narrate_verdict(view: ClusterView) -> Narration | None:
 
 
 def _narrate_start(view: ClusterView) -> Narration | None:
-    if view.traffic.phase != traffic.STARTING:
+    if view.traffic.phase != traffic.PHASE_STARTING:
         return None
     starting = join_names(servers_in_state(view, "starting"))
     return Narration(f"Waiting for {starting} to become ready." if starting else "Waiting for a leader.", "dim")

@@ -30,7 +30,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     name_width = max(1, min(longest, width - _FIXED_WIDTH))
     columns = columns_that_fit(_COLUMNS, width - _FIXED_WIDTH - name_width)
     nodes = [node for node in nodes_in_display_order(view, ui) if node in servers]
-    cursor = ui.of(LabState).selected_node
+    cursor = ui.mode_state(LabState).selected_node
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     title = f"{len(shown)} of {len(nodes)}" if len(shown) < len(nodes) else "server"
     heading = f"  {title:<{name_width + 3}}{'state':<{_STATE_WIDTH + 2}}{'client address':<{_ADDRESS_WIDTH}}"
@@ -41,7 +41,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _server_row(view: ClusterView, ui: UiState, server: ServerInfo, name_width: int, columns: list[Column]) -> Row:
     node = view.nodes[server.node]
-    selection = ui.of(LabState)
+    selection = ui.mode_state(LabState)
     is_selected = server.node == selection.selected_node
     state = server_state(view, server.node)
     glyph, state_style = (UNRESPONSIVE_GLYPH, "warn") if state == UNRESPONSIVE else (node_glyph(state, ui.ascii), state)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
-from cluster.causes.diagram_rows import FAULT, FOLD
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.commands import display_command
@@ -50,7 +50,7 @@ def latest_form(traced: TracedMessage) -> ObservedMessage:
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     row = selection.selected_row(view, ui)
-    if row is None or row.kind in (FAULT, FOLD):
+    if row is None or row.kind in (EXTERNAL_EVENT, FOLD):
         return debugger_message.rows(view, ui, width, height)
     trace = view.branch.trace
     traced = trace.find_message(selection.selected_message(view, ui))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.causes.descriptions import describe_turn
-from cluster.causes.diagram_rows import FAULT, FOLD, HELD, NOTE, DiagramRow, is_violation_row
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
 from tui.modes.debugger.panes import labels, selection
@@ -35,7 +35,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str
     """Return a description of the selected row, and a hint on the keys that apply to it."""
     if is_violation_row(row):
         return labels.describe_external_events(row.events), "Press w to see the evidence, or / to search for a value."
-    if row.kind == FAULT:
+    if row.kind == EXTERNAL_EVENT:
         begins = any(isinstance(each.event, FaultBegan) for each in row.events)
         return (
             f"{labels.describe_external_events(row.events)}.",
@@ -44,7 +44,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str
     if row.kind == FOLD:
         summary = labels.fold_labels(row, is_observed=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
-    if row.kind == NOTE:
+    if row.kind == LOCAL_EVENT:
         return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the message that caused this event."
     traced = trace.find_message(message_id)
     assert traced is not None, "a row lists only traced messages"

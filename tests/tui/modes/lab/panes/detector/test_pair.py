@@ -24,8 +24,8 @@ def test_active_outage_is_preferred_and_seen_from_a_running_node() -> None:
 
 def test_ended_outage_is_followed_for_a_while() -> None:
     pause = [process(1000, "n3", "paused"), process(2000, "n3", "up")]
-    assert selected_pair(view_of([*pause, e.Heartbeat(at(16_000), 0)]), AUTO) == ("n1", "n3")
-    assert selected_pair(view_of([*pause, e.Heartbeat(at(18_000), 0)]), AUTO) == ("n1", "n2")
+    assert selected_pair(view_of([*pause, e.SupervisorTick(at(16_000), 0)]), AUTO) == ("n1", "n3")
+    assert selected_pair(view_of([*pause, e.SupervisorTick(at(18_000), 0)]), AUTO) == ("n1", "n2")
 
 
 def test_partition_is_seen_from_the_largest_side() -> None:

@@ -25,12 +25,12 @@ def convictions_ms(events: list[e.Event]) -> list[dict[str, int]]:
 
 def test_computed_convictions_are_those_that_real_nodes_reported() -> None:
     with closing(Recording(PHI_RECORDING)) as recording:
-        events = list(recording.events(0, recording.count))
+        events = list(recording.events(0, recording.event_count))
     view = fold_all(EMPTY, events)
     reported = sorted(
         (event.node, event.subject, event.detector, event.at_us)
         for event in events
-        if isinstance(event, e.ShadowSuspicion) or (isinstance(event, e.SuspicionChanged) and event.convicted)
+        if isinstance(event, e.ShadowSuspicion) or (isinstance(event, e.SuspicionChanged) and event.is_suspected)
     )
     computed = sorted(
         (*pair, detector, convicted.at_us)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.telemetry.events import Belief
+from cluster.telemetry.events import PeerStatus
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
@@ -33,8 +33,8 @@ def with_beliefs(view: ClusterView, observer: str, at_us: int = 0, **changes: di
     """Return a view in which `observer` reports changed beliefs about the named nodes."""
     state = view.nodes[observer].state
     assert state is not None
-    told = tuple(sample.replace(b, **changes[b.node]) if b.node in changes else b for b in state.beliefs)
-    return fold(view, sample.replace(state, beliefs=told, at_us=at_us or state.at_us))
+    told = tuple(sample.replace(b, **changes[b.node]) if b.node in changes else b for b in state.peer_statuses)
+    return fold(view, sample.replace(state, peer_statuses=told, at_us=at_us or state.at_us))
 
 
 def test_lag_is_relative_to_newest_report() -> None:
@@ -98,9 +98,9 @@ def test_legend_uses_all_free_rows(height: int) -> None:
 
 
 def test_unknown_belief_does_not_affect_other_nodes() -> None:
-    stranger = Belief("n2", -1, True, 0, 0, 0, -1)
+    stranger = PeerStatus("n2", -1, True, 0, 0, 0, -1)
     view = sample.healthy()
     state = view.nodes["n1"].state
     assert state is not None
-    only = fold(view, sample.replace(state, beliefs=(stranger,)))
+    only = fold(view, sample.replace(state, peer_statuses=(stranger,)))
     assert cells_of(only, "n1")[1] == "?"

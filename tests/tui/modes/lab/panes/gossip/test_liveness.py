@@ -39,7 +39,7 @@ def test_suspected_node_is_shown_with_actual_state() -> None:
     for node in ("n1", "n2", "n3", "n4"):
         state = view.nodes[node].state
         assert state is not None
-        events.append(sample.replace(state, beliefs=sample.beliefs(node, sample.names(5), ["n5"])))
+        events.append(sample.replace(state, peer_statuses=sample.beliefs(node, sample.names(5), ["n5"])))
     rows = liveness.rows(fold_all(view, events), UiState(), 80, 10)
     assert "✖ n5 (down): suspected by all 4 reporting nodes" in joined_text(rows)
     assert style_of(rows, "n5 (down)") == "warn"
@@ -49,7 +49,7 @@ def test_incorrect_beliefs_are_styled_bad() -> None:
     view = sample.healthy()
     state = view.nodes["n1"].state
     assert state is not None
-    suspicious = fold(view, sample.replace(state, beliefs=sample.beliefs("n1", sample.names(5), ["n2"])))
+    suspicious = fold(view, sample.replace(state, peer_statuses=sample.beliefs("n1", sample.names(5), ["n2"])))
     rows = liveness.rows(suspicious, UiState(), 100, 10)
     assert "n2 (up): suspected by n1, seen alive by n3, n4 and n5" in joined_text(rows)
     assert style_of(rows, "n2 (up)") == "bad"
@@ -61,8 +61,8 @@ def test_node_without_evidence_is_unknown() -> None:
     view = sample.healthy()
     state = view.nodes["n1"].state
     assert state is not None
-    unsure = tuple(sample.replace(b, phi_tenths=-1) if b.node == "n4" else b for b in state.beliefs)
-    text = joined_text(liveness.rows(fold(view, sample.replace(state, beliefs=unsure)), UiState(), 100, 10))
+    unsure = tuple(sample.replace(b, phi_tenths=-1) if b.node == "n4" else b for b in state.peer_statuses)
+    text = joined_text(liveness.rows(fold(view, sample.replace(state, peer_statuses=unsure)), UiState(), 100, 10))
     assert text.startswith("No node is suspected, but peer discovery is incomplete (5 running nodes)")
     assert "n4 (up): unknown to n1, seen alive by n2, n3 and n5" in text
 

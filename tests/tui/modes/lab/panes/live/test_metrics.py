@@ -41,7 +41,7 @@ def test_passing_count_excludes_violated_checks() -> None:
 
 def _judged(*violated: str) -> ClusterView:
     """Return a view with these checks violated, in this order, and 1541 counted writes."""
-    counted = e.AckedCounted(NOW, 1541, 0, ())
+    counted = e.AckedWritesVerified(NOW, 1541, 0, ())
     return fold_all(
         healthy(),
         [

@@ -43,8 +43,10 @@ def test_next_suspicion_shows_countdown(left_us: int, when: str) -> None:
     view = healthy()
     state = view.nodes["n2"].state
     assert state is not None
-    beliefs = tuple(replace(b, phi_tenths=50, countdown_us=left_us) if b.node == "n1" else b for b in state.beliefs)
-    view = fold_all(view, [replace(state, at_us=view.now_us, beliefs=beliefs)])
+    beliefs = tuple(
+        replace(b, phi_tenths=50, countdown_us=left_us) if b.node == "n1" else b for b in state.peer_statuses
+    )
+    view = fold_all(view, [replace(state, at_us=view.now_us, peer_statuses=beliefs)])
     assert f"n2 will suspect n1 {when} (φ 5.0)" in [line.strip() for line in lines(rows(view, UiState(), 60, 16))]
 
 
@@ -54,10 +56,12 @@ def test_verdict_newer_than_report_is_applied(convicted: bool) -> None:
     state = view.nodes["n2"].state
     assert state is not None
     before = {"phi_tenths": 50, "countdown_us": 200_000} if convicted else {"phi_tenths": 90, "countdown_us": 0}
-    beliefs = tuple(replace(b, **before) if b.node == "n1" else b for b in state.beliefs)
+    beliefs = tuple(replace(b, **before) if b.node == "n1" else b for b in state.peer_statuses)
     verdict = e.SuspicionChanged("n2", view.now_us + 1, "n1", convicted, 81, "akka", 450_000)
     told = "\n".join(
-        lines(rows(fold_all(view, [replace(state, at_us=view.now_us, beliefs=beliefs), verdict]), UiState(), 60, 16))
+        lines(
+            rows(fold_all(view, [replace(state, at_us=view.now_us, peer_statuses=beliefs), verdict]), UiState(), 60, 16)
+        )
     )
     assert ("n1 suspected by n2" in told) is convicted
     assert "n2 will suspect n1" not in told

@@ -19,7 +19,7 @@ def reigned(*spans: tuple[str, int, int]) -> ClusterView:
         events.append(sample.became_leader(ZERO + began * MS, node, term))
         if ended:
             events.append(sample.e.RoleReported(node, ZERO + ended * MS, "follower", term, None, "higher term"))
-    return fold_all(EMPTY, [*events, sample.e.Heartbeat(ZERO + 60 * SECOND, 1)])
+    return fold_all(EMPTY, [*events, sample.e.SupervisorTick(ZERO + 60 * SECOND, 1)])
 
 
 def test_gaps_are_found_before_between_and_after_terms() -> None:

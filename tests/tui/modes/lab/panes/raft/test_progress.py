@@ -48,14 +48,14 @@ def test_most_direct_cause_is_shown() -> None:
     view = sample.healthy()
     plan = FaultPlan(
         links=(
-            LinkFault("n3", "n1", cut=True, lease=1),
-            LinkFault("n1", "n3", cut=True, lease=1),
-            LinkFault("n3", "n2", cut=True, lease=2),
-            LinkFault("n4", "n3", delay_us=80_000, lease=3),
+            LinkFault("n3", "n1", cut=True, fault_id=1),
+            LinkFault("n1", "n3", cut=True, fault_id=1),
+            LinkFault("n3", "n2", cut=True, fault_id=2),
+            LinkFault("n4", "n3", delay_us=80_000, fault_id=3),
         ),
         nodes=(NodeFault("n5", disk="hang"),),
     )
-    view = fold(view, sample.e.PlanChanged(view.now_us, plan, (sample.names(5),)))
+    view = fold(view, sample.e.FaultPlanChanged(view.now_us, plan, (sample.names(5),)))
     rows = progress.rows(view, UiState(), 118, 12)
     assert line_with(rows, "n1 ").endswith("partitioned (#1)")
     assert line_with(rows, " n2 ").endswith("cannot receive from n3 (partition #2)")
@@ -69,7 +69,7 @@ def test_process_cause_precedes_link_cause() -> None:
     events = [
         *sample.cut(view.now_us, 1, ("n1",), ("n2", "n3", "n4", "n5")),
         sample.e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL"),
-        sample.e.Heartbeat(later, 1),
+        sample.e.SupervisorTick(later, 1),
     ]
     assert line_with(progress.rows(fold_all(view, events), UiState(), 118, 12), "n1 ").endswith("down for 3.0 s")
 

@@ -18,12 +18,12 @@ from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_process_n
 from cluster.servers.model import Allocation, Server
 from cluster.servers.placeholders import expand_servers
 from cluster.supervisor.fleet import Launch
-from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.supervisor.own.launcher import ROUTER, UserNodeLauncher
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.servers import ServerInfo, ServerPort
 
 
-class ServerMembers(OwnMembers):
+class ServerLauncher(UserNodeLauncher):
     """Assigns ports and data directories to the servers, and builds the launch of each process.
 
     Attributes:

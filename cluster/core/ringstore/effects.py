@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.messages import Message, Reply, Request
-from cluster.core.ringstore.ring import Member
+from cluster.core.ringstore.ring import RingEntry
 from cluster.core.types import Micros, NodeId
 
 
@@ -33,14 +33,14 @@ class MessageReceived(msgspec.Struct, frozen=True):
 class RequestReceived(msgspec.Struct, frozen=True):
     """A client request. The runtime chooses `client_request_id` and uses it to route the reply."""
 
-    token: int
+    client_request_id: int
     request: Request
 
 
 class Persisted(msgspec.Struct, frozen=True):
     """Reports that the `Persist` with the same `write_id` is durable."""
 
-    token: int
+    write_id: int
 
 
 class SuspicionsChanged(msgspec.Struct, frozen=True):
@@ -52,7 +52,7 @@ class SuspicionsChanged(msgspec.Struct, frozen=True):
 class RingUpdate(msgspec.Struct, frozen=True):
     """Ring entries learned from other nodes. Each holds one node's status and ring position."""
 
-    members: tuple[tuple[NodeId, Member], ...]
+    members: tuple[tuple[NodeId, RingEntry], ...]
 
 
 class RangesStreamed(msgspec.Struct, frozen=True):
@@ -96,18 +96,18 @@ class Persist(msgspec.Struct, frozen=True):
         ring: Updated ring entries, which may include this node's own.
     """
 
-    token: int
+    write_id: int
     rows: tuple[tuple[str, dict[str, Cell]], ...] = ()
     hints: tuple[tuple[int, Hint], ...] = ()
     deleted_hints: tuple[int, ...] = ()
     purged_tombstones: tuple[tuple[str, str, int], ...] = ()
     removed: tuple[tuple[NodeId, int], ...] = ()
     wipe: bool = False
-    ring: tuple[tuple[NodeId, Member], ...] = ()
+    ring: tuple[tuple[NodeId, RingEntry], ...] = ()
 
 
 class SendReply(msgspec.Struct, frozen=True):
-    token: int
+    client_request_id: int
     reply: Reply
 
 
@@ -122,7 +122,7 @@ class Publish(msgspec.Struct, frozen=True):
     """Publishes a ring entry under `key` in this node's gossip state."""
 
     key: str
-    member: Member
+    member: RingEntry
 
 
 StoreEffect = Send | Persist | SendReply | Trace | Publish

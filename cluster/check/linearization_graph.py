@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from cluster.check.append_content import to_content
 from cluster.check.indexed_history import IndexedHistory, SearchNode
 from cluster.check.look_ahead import LookAhead
-from cluster.check.models import UNOBSERVABLE, State, apply_mutation, can_take_effect, observed_value
+from cluster.check.models import UNOBSERVABLE, Value, apply_mutation, can_take_effect, observed_value
 from cluster.check.observability import Observability
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import Search
@@ -91,7 +91,7 @@ class LinearizationGraph:
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [successor for _, _, successor in ranked]
 
-    def _is_unobservable(self, value: State, first_pending: int) -> bool:
+    def _is_unobservable(self, value: Value, first_pending: int) -> bool:
         """Return whether no remaining read or CAS can see `value`."""
         return not self._observability.is_observable(value, first_pending)
 
@@ -99,11 +99,11 @@ class LinearizationGraph:
         return self._observability.find_effect_lifetimes()
 
     def _find_indeterminate_effects(
-        self, value: State, first_pending: int, done_indeterminate: int
-    ) -> list[tuple[int, State]]:
+        self, value: Value, first_pending: int, done_indeterminate: int
+    ) -> list[tuple[int, Value]]:
         """Return (index, new value) for each mutation with an unknown outcome that can go next and change `value`."""
         available = ((1 << self.history.indeterminate_invoked[first_pending]) - 1) & ~done_indeterminate
-        found: list[tuple[int, State]] = []
+        found: list[tuple[int, Value]] = []
         if not available:
             return found
         for group_mask, operation in self._identical_groups:
@@ -124,7 +124,7 @@ class LinearizationGraph:
                 return self.history.successful[index]
         return None
 
-    def _rank_value(self, value: State, observer: Operation | None) -> int:
+    def _rank_value(self, value: Value, observer: Operation | None) -> int:
         """Return a sort key: 0 if `value` is what `observer` needs, or a prefix of it; otherwise 1."""
         if observer is None:
             return 0
@@ -136,8 +136,8 @@ class LinearizationGraph:
 
 def _group_identical(operations: Sequence[Operation]) -> list[tuple[int, Operation]]:
     """Group identical operations. Return each group's bit mask of indexes, and one member."""
-    masks: dict[tuple[str, State, State], int] = {}
-    members: dict[tuple[str, State, State], Operation] = {}
+    masks: dict[tuple[str, Value, Value], int] = {}
+    members: dict[tuple[str, Value, Value], Operation] = {}
     for index, operation in enumerate(operations):
         signature = (operation.f, operation.value, operation.expect)
         masks[signature] = masks.get(signature, 0) | 1 << index
@@ -155,10 +155,10 @@ class ReachableValues(LinearizationGraph):
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         super().__init__(operations)
-        self.values: dict[State, None] = {}
-        self.final_values: dict[State, None] = {}
+        self.values: dict[Value, None] = {}
+        self.final_values: dict[Value, None] = {}
 
-    def _is_unobservable(self, value: State, first_pending: int) -> bool:
+    def _is_unobservable(self, value: Value, first_pending: int) -> bool:
         """Return False, so that no value is replaced with a placeholder."""
         return False
 
@@ -178,7 +178,7 @@ class LinearizationSearch:
     """A resumable search for a linearization, from `initial_value` or any of `other_initial_values`."""
 
     def __init__(
-        self, graph: LinearizationGraph, initial_value: State = None, other_initial_values: Sequence[State] = ()
+        self, graph: LinearizationGraph, initial_value: Value = None, other_initial_values: Sequence[Value] = ()
     ) -> None:
         self._graph = graph
         self.initial_value = initial_value
@@ -192,7 +192,7 @@ class LinearizationSearch:
     @property
     def blocked_position(self) -> int:
         """The position in the history of the first completion that the search has not been able to linearize."""
-        return self._graph.history.successful[self._graph.completions_covered].returned_at
+        return self._graph.history.successful[self._graph.completions_covered].effective_by
 
     def advance(self, steps: int) -> bool | None:
         """Search for about `steps` more steps. Return whether a linearization exists, or None if still undecided."""

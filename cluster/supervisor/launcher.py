@@ -16,20 +16,26 @@ import msgspec
 from cluster.clock.monotonic import now_us
 from cluster.core.policy import Policy
 from cluster.core.types import NodeId
-from cluster.faults.leases import LeaseTable
+from cluster.faults.fault_table import FaultTable
 from cluster.processes import ports
 from cluster.supervisor import data_dir
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet, Launch
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.profiles import nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
+from cluster.supervisor.profiles import (
+    nodes_of,
+    policy_of,
+    state_report_interval_us,
+    voters_of,
+    with_quick_first_election,
+)
 from cluster.telemetry.control import MembersChanged
 from cluster.telemetry.events import NodeAdded
 from cluster.telemetry.specs import LabSpec, NodeSpec, WorkloadSpec
 
 
-class LabLocation(msgspec.Struct, frozen=True):
+class LabResources(msgspec.Struct, frozen=True):
     """The paths, ports and secret that a lab has allocated on this machine.
 
     Attributes:
@@ -52,7 +58,7 @@ class LabLocation(msgspec.Struct, frozen=True):
     server_ports: tuple[int, ...] = ()
 
 
-class Members:
+class ProcessLauncher:
     """Registers a lab's nodes and workload clients with the fleet, and builds their launch parameters.
 
     Args:
@@ -68,10 +74,10 @@ class Members:
     def __init__(
         self,
         spec: LabSpec,
-        resources: LabLocation,
+        resources: LabResources,
         event_hub: EventHub,
         fleet: Fleet,
-        fault_table: LeaseTable,
+        fault_table: FaultTable,
         connected_nodes: ConnectedNodes,
         connected_clients: WorkloadClients,
     ) -> None:
@@ -119,10 +125,10 @@ class Members:
         self.ports[node] = port
         self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
         self._event_hub.emit(NodeAdded(now_us(), node))
-        self.announce()
+        self.broadcast_addresses()
         self.start_node(node, "added to the lab")
 
-    def announce(self) -> None:
+    def broadcast_addresses(self) -> None:
         """Send the current addresses and voters to the nodes and workload clients."""
         lab = self._event_hub.view.lab
         members = MembersChanged(dict(self.ports), lab.voters if lab is not None else self.voters)
@@ -142,17 +148,17 @@ class Members:
         spec = NodeSpec(
             node=node,
             epoch=epoch,
-            members=self.ports,
+            ports=self.ports,
             voters=self.voters,
             policy=self._policy_for(node),
             secret=self._resources.secret,
             data_dir=str(self._data_dir(node)),
             control_path=self._resources.socket_path,
             seed=self.seed * 1_000_003 + int(node[1:]) * 1_009 + epoch,
-            state_interval_us=state_interval_us(self._spec),
+            state_interval_us=state_report_interval_us(self._spec),
             plan=self._fault_table.plan(),
             clock_path=self._resources.clock_path,
-            turns=self._connected_nodes.tracing,
+            tracing=self._connected_nodes.tracing,
             reports_heartbeats=True,
         )
         return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{node}.log"))
@@ -164,15 +170,15 @@ class Members:
 
     def _build_client_launch(self, client: str, epoch: int) -> Launch:
         spec = WorkloadSpec(
-            client=client,
-            members=self.ports,
+            name=client,
+            ports=self.ports,
             voters=self.voters,
             secret=self._resources.secret,
             control_path=self._resources.socket_path,
             seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
             rate=0.0,
             incarnation=epoch,
-            clients=self._spec.clients,
+            client_count=self._spec.clients,
             policy=self.policy.client,
             clock_path=self._resources.clock_path,
         )

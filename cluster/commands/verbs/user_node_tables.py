@@ -8,7 +8,7 @@ from __future__ import annotations
 from cluster.commands.verbs import VERBS as LAB_VERBS
 from cluster.commands.verbs.network import REJECT
 from cluster.commands.verbs.user_nodes import (
-    OWN_VERBS,
+    USER_NODE_VERBS,
 )
 
 # The verbs that need the built-in nodes. A lab of user-supplied nodes rejects them.
@@ -31,19 +31,19 @@ BUILT_IN_ONLY = frozenset(
 )
 
 # In help order.
-VERBS = (*(verb for verb in LAB_VERBS if verb.verb not in BUILT_IN_ONLY), *OWN_VERBS)
-BY_SPELLING = {spelling: verb for verb in VERBS for spelling in verb.spellings}
+MESSAGE_NODE_VERBS = (*(verb for verb in LAB_VERBS if verb.verb not in BUILT_IN_ONLY), *USER_NODE_VERBS)
+MESSAGE_NODE_VERBS_BY_SPELLING = {spelling: verb for verb in MESSAGE_NODE_VERBS for spelling in verb.spellings}
 
 # The verbs that act on single messages. A lab of servers rejects them, because servers exchange byte streams.
 MESSAGE_NODES_ONLY = frozenset(
-    ("loss", "dup", "reorder", *(verb.verb for verb in OWN_VERBS if verb.group == "messages"))
+    ("loss", "dup", "reorder", *(verb.verb for verb in USER_NODE_VERBS if verb.group == "messages"))
 )
 
-_SHARED_VERBS = tuple(verb for verb in VERBS if verb.verb not in MESSAGE_NODES_ONLY)
+_SHARED_VERBS = tuple(verb for verb in MESSAGE_NODE_VERBS if verb.verb not in MESSAGE_NODES_ONLY)
 # Only servers accept `reject`. Help lists it as the last of the network faults, which come first.
 SERVER_VERBS = (
     *(verb for verb in _SHARED_VERBS if verb.group == REJECT.group),
     REJECT,
     *(verb for verb in _SHARED_VERBS if verb.group != REJECT.group),
 )
-SERVER_BY_SPELLING = {spelling: verb for verb in SERVER_VERBS for spelling in verb.spellings}
+SERVER_VERBS_BY_SPELLING = {spelling: verb for verb in SERVER_VERBS for spelling in verb.spellings}

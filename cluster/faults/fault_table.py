@@ -19,17 +19,17 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.commands import display_command, model
-from cluster.commands.model import lasting
+from cluster.commands.model import active_duration_us
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, compose
 
-LEASES_MAX = 256
+ACTIVE_FAULTS_MAX = 256
 MEMORY_LOST = "in-memory state is lost"
 
 
-class Lease(msgspec.Struct, frozen=True, kw_only=True):
+class ActiveFault(msgspec.Struct, frozen=True, kw_only=True):
     """An active fault or `every` command.
 
     Attributes:
@@ -41,7 +41,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     id: int
-    command: model.Leased
+    command: model.ExpiringCommand
     requested_text: str
     client_name: str
     targets: tuple[NodeId, ...]
@@ -59,7 +59,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
         return self.command.canonical()
 
     @property
-    def residue(self) -> str:
+    def lasting_damage(self) -> str:
         """The damage that remains after the fault ends, as text. Empty for everything but a crash."""
         return MEMORY_LOST if isinstance(self.command, model.Crash) else ""
 
@@ -67,15 +67,15 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 class TargetRemoval(NamedTuple):
     """The faults that lost a target: `ended` have no targets left, and `narrowed` stay active for the others."""
 
-    ended: list[Lease]
-    narrowed: list[Lease]
+    ended: list[ActiveFault]
+    narrowed: list[ActiveFault]
 
 
-class LeaseTable:
+class FaultTable:
     """The table of active faults. It does no I/O: the caller supplies the time and acts on the results."""
 
     def __init__(self) -> None:
-        self._faults: dict[int, Lease] = {}
+        self._faults: dict[int, ActiveFault] = {}
         self._last_id = 0
         self._version = 0
         self._frozen_since: Micros | None = None
@@ -89,7 +89,7 @@ class LeaseTable:
     def __contains__(self, fault_id: int) -> bool:
         return fault_id in self._faults
 
-    def active(self) -> tuple[Lease, ...]:
+    def active(self) -> tuple[ActiveFault, ...]:
         """Return all faults, oldest first."""
         return tuple(self._faults.values())
 
@@ -109,18 +109,18 @@ class LeaseTable:
             return None
         return min((fault.until_us for fault in self._faults.values() if fault.until_us), default=None)
 
-    def expired(self, now: Micros) -> tuple[Lease, ...]:
+    def expired(self, now: Micros) -> tuple[ActiveFault, ...]:
         """Return the expired faults, earliest deadline first."""
         if self._frozen_since is not None:
             return ()
         ended = (fault for fault in self._faults.values() if fault.until_us and fault.until_us <= now)
         return tuple(sorted(ended, key=lambda fault: fault.until_us))
 
-    def newest_of(self, client: str) -> Lease | None:
+    def newest_of(self, client: str) -> ActiveFault | None:
         """Return the newest active fault that `client` requested, if any."""
         return next((fault for fault in reversed(self._faults.values()) if fault.client_name == client), None)
 
-    def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
+    def matching(self, heal: model.Heal) -> tuple[ActiveFault, ...]:
         """Return the faults that `heal` selects by id or node name, or all faults if it specifies neither.
 
         Raises `UsageError` for an id that is not active.
@@ -142,27 +142,29 @@ class LeaseTable:
 
     # ---- changes ------------------------------------------------------------------------------------------------
 
-    def next_id(self) -> int:
+    def allocate_id(self) -> int:
         """Allocate an id for an instantaneous fault such as `wipe`, which is not added to the table."""
         self._last_id += 1
         return self._last_id
 
-    def grant(self, command: model.Leased, roster: Roster, requested_text: str, client_name: str, now: Micros) -> Lease:
+    def add(
+        self, command: model.ExpiringCommand, roster: Roster, requested_text: str, client_name: str, now: Micros
+    ) -> ActiveFault:
         """Add a fault for `command`, whose targets must already be node names.
 
         Raises `UsageError` if `ACTIVE_FAULTS_MAX` faults are active, or if the fault has no effect.
         """
-        if len(self._faults) >= LEASES_MAX:
-            raise UsageError(f"too many active faults (maximum {LEASES_MAX}): heal a fault first")
+        if len(self._faults) >= ACTIVE_FAULTS_MAX:
+            raise UsageError(f"too many active faults (maximum {ACTIVE_FAULTS_MAX}): heal a fault first")
         fault_id = self._last_id + 1
         plan = _build_plan(command, roster, fault_id)
-        if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Every):
+        if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Repeat):
             raise UsageError(
                 f"{display_command(command.canonical())} does not affect any network link: choose other nodes"
             )
         self._last_id = fault_id
-        duration_us = lasting(command)
-        fault = Lease(
+        duration_us = active_duration_us(command)
+        fault = ActiveFault(
             id=fault_id,
             command=command,
             requested_text=requested_text,
@@ -180,16 +182,16 @@ class LeaseTable:
         """Return the time at which the current freeze began, or `now` if the lab is not frozen."""
         return now if self._frozen_since is None else self._frozen_since
 
-    def end(self, fault_id: int) -> Lease:
+    def end(self, fault_id: int) -> ActiveFault:
         """Remove the fault with this id and return it."""
         fault = self._faults.pop(fault_id)
         self._bump_plan_version(fault)
         return fault
 
-    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]) -> TargetRemoval:
+    def remove_targets(self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]) -> TargetRemoval:
         """Remove `nodes` from the targets of all faults of `kind`."""
-        ended: list[Lease] = []
-        narrowed: list[Lease] = []
+        ended: list[ActiveFault] = []
+        narrowed: list[ActiveFault] = []
         for fault in self.active():
             left = tuple(node for node in fault.targets if node not in nodes)
             if not isinstance(fault.command, kind) or left == fault.targets:
@@ -207,7 +209,7 @@ class LeaseTable:
         if self._frozen_since is None:
             self._frozen_since = now
 
-    def thaw(self, now: Micros) -> tuple[Lease, ...]:
+    def thaw(self, now: Micros) -> tuple[ActiveFault, ...]:
         """End a freeze, postpone every deadline by the length of the freeze, and return the updated faults."""
         if self._frozen_since is None:
             return ()
@@ -218,7 +220,7 @@ class LeaseTable:
                 self._faults[fault_id] = msgspec.structs.replace(fault, until_us=fault.until_us + frozen_us)
         return self.active()
 
-    def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
+    def set_pace(self, pace: float, now: Micros) -> tuple[ActiveFault, ...]:
         """Scale the remaining time of every fault to a new pace, and return the updated faults."""
         at_us = self._now_or_freeze_time(now)
         time_scale = self.pace / pace
@@ -235,20 +237,20 @@ class LeaseTable:
     def frozen(self) -> bool:
         return self._frozen_since is not None
 
-    def _bump_plan_version(self, fault: Lease) -> None:
+    def _bump_plan_version(self, fault: ActiveFault) -> None:
         if fault.plan.links or fault.plan.nodes:
             self._version += 1
 
 
-def describe_ended(faults: tuple[Lease, ...]) -> str:
+def describe_ended(faults: tuple[ActiveFault, ...]) -> str:
     """Return the response to a command that ended these faults."""
-    damage = sorted({fault.residue for fault in faults if fault.residue})
+    damage = sorted({fault.lasting_damage for fault in faults if fault.lasting_damage})
     text = "ended " + ", ".join(f"#{fault.id} {display_command(fault.text)}" for fault in faults[:4])
     more = f" and {len(faults) - 4} more" if len(faults) > 4 else ""
     return text + more + (f" ({'; '.join(damage)})" if damage else "")
 
 
-def _build_plan(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
+def _build_plan(command: model.ExpiringCommand, roster: Roster, fault_id: int) -> FaultPlan:
     """Build the link, clock and disk faults of one command."""
     nodes = tuple(
         _build_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command)
@@ -259,28 +261,28 @@ def _build_plan(command: model.Leased, roster: Roster, fault_id: int) -> FaultPl
     return FaultPlan(links=links, nodes=nodes)
 
 
-def _is_node_fault(command: model.Leased) -> bool:
+def _is_node_fault(command: model.ExpiringCommand) -> bool:
     return isinstance(command, model.Skew | model.Drift | model.Disk)
 
 
-def _build_link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
+def _build_link_fault(command: model.ExpiringCommand, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
     match command:
         case model.Latency(delay_us=delay, jitter_us=jitter):
-            return LinkFault(source, target, delay_us=delay, jitter_us=jitter, lease=fault_id)
+            return LinkFault(source, target, delay_us=delay, jitter_us=jitter, fault_id=fault_id)
         case model.RandomLinkFault(verb="loss", chance=chance):
-            return LinkFault(source, target, loss=chance, lease=fault_id)
+            return LinkFault(source, target, loss=chance, fault_id=fault_id)
         case model.RandomLinkFault(verb="dup", chance=chance):
-            return LinkFault(source, target, duplicate=chance, lease=fault_id)
+            return LinkFault(source, target, duplicate=chance, fault_id=fault_id)
         case model.RandomLinkFault(verb="reorder", chance=chance):
-            return LinkFault(source, target, reorder=chance, lease=fault_id)
+            return LinkFault(source, target, reorder=chance, fault_id=fault_id)
         case model.Reject():
-            return LinkFault(source, target, cut=True, reject=True, lease=fault_id)
+            return LinkFault(source, target, cut=True, reject=True, fault_id=fault_id)
         case model.Throttle(bytes_per_s=rate):
-            return LinkFault(source, target, bytes_per_s=rate, lease=fault_id)
-    return LinkFault(source, target, cut=True, lease=fault_id)
+            return LinkFault(source, target, bytes_per_s=rate, fault_id=fault_id)
+    return LinkFault(source, target, cut=True, fault_id=fault_id)
 
 
-def _build_node_fault(command: model.Leased, node: NodeId) -> NodeFault:
+def _build_node_fault(command: model.ExpiringCommand, node: NodeId) -> NodeFault:
     match command:
         case model.Skew(skew_us=skew):
             return NodeFault(node, skew_us=skew)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.commands.consequence import consequence
 from cluster.commands.grammar import parse
+from cluster.commands.loss_warnings import predict_loss_warning
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 
@@ -68,33 +68,33 @@ def _unstored(after: int, back: str = "the fault ends") -> str:
     ids=lambda value: value[:24] if isinstance(value, str) else "",
 )
 def test_quorum_loss_is_predicted(roster: Roster, asked: str, sentence: str | None) -> None:
-    assert consequence(parse(asked), roster) == sentence
+    assert predict_loss_warning(parse(asked), roster) == sentence
 
 
 def test_existing_faults_are_taken_into_account() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
-    assert consequence(parse("crash n3"), two_down) == _lost(2, back="enough nodes restart")
+    assert predict_loss_warning(parse("crash n3"), two_down) == _lost(2, back="enough nodes restart")
     two_hang = msgspec.structs.replace(FIVE, diskless=("n1", "n2"))
-    assert consequence(parse("disk n4 hang"), two_hang) == _unstored(2)
-    assert consequence(parse("crash n4"), two_hang) == _unstored(2, back="enough nodes restart")
-    assert consequence(parse("disk n1 fail"), two_hang) is None
+    assert predict_loss_warning(parse("disk n4 hang"), two_hang) == _unstored(2)
+    assert predict_loss_warning(parse("crash n4"), two_hang) == _unstored(2, back="enough nodes restart")
+    assert predict_loss_warning(parse("disk n1 fail"), two_hang) is None
     cut_off = tuple((a, b) for a in ("n1", "n2") for b in ("n3", "n4", "n5"))
-    assert consequence(parse("crash n3"), msgspec.structs.replace(FIVE, severed=cut_off)) == _lost(
+    assert predict_loss_warning(parse("crash n3"), msgspec.structs.replace(FIVE, severed=cut_off)) == _lost(
         2, back="enough nodes restart"
     )
 
 
 def test_membership_needs_a_quorum_without_the_removed_nodes() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
-    assert consequence(parse("remove n1 n2"), two_down) is None
-    assert consequence(parse("remove n5"), two_down) == (
+    assert predict_loss_warning(parse("remove n1 n2"), two_down) is None
+    assert predict_loss_warning(parse("remove n5"), two_down) == (
         "Quorum will be lost (remaining voters: 4, running: 2, needed: 3)."
     )
 
 
 def test_no_warning_if_the_quorum_is_already_lost() -> None:
     three_down = msgspec.structs.replace(FIVE, down=("n1", "n2", "n3"), leader=None)
-    assert consequence(parse("crash n4"), three_down) is None
+    assert predict_loss_warning(parse("crash n4"), three_down) is None
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_no_warning_if_the_quorum_is_already_lost() -> None:
     ],
 )
 def test_data_loss_is_described(asked: str, part: str) -> None:
-    sentence = consequence(parse(asked), SEVEN)
+    sentence = predict_loss_warning(parse(asked), SEVEN)
     assert sentence is not None
     assert sentence.startswith(part)
     assert sentence.endswith("cannot be undone.")
@@ -117,4 +117,4 @@ def test_data_loss_is_described(asked: str, part: str) -> None:
 
 def test_unresolvable_command_has_no_consequence() -> None:
     with pytest.raises(UsageError, match="there is no leader"):
-        consequence(parse("crash leader"), msgspec.structs.replace(FIVE, leader=None))
+        predict_loss_warning(parse("crash leader"), msgspec.structs.replace(FIVE, leader=None))

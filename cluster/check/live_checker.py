@@ -101,7 +101,7 @@ class LiveChecker:
             None if violation is None and key_checker.verdict == OK else self._collect_verdict(key_checker, violation)
         )
 
-    def retire(self, key: str) -> None:
+    def compact_key(self, key: str) -> None:
         """Free the memory of a key that may be used again, keeping only its value.
 
         Do nothing if an operation on the key may still take effect, or if more than one value is possible.
@@ -122,7 +122,7 @@ class LiveChecker:
         key_checker = self._keys.get(key)
         return key_checker is None or not key_checker.pending
 
-    def forget(self, key: str) -> Violation | None:
+    def finish_key(self, key: str) -> Violation | None:
         """Finish checking an idle key that will never be used again, and free its memory.
 
         Unlike `compact_key`, this also works if the key's value is uncertain.

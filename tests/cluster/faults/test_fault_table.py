@@ -11,27 +11,27 @@ from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
-from cluster.faults.leases import LEASES_MAX, MEMORY_LOST, Lease, LeaseTable
+from cluster.faults.fault_table import ACTIVE_FAULTS_MAX, MEMORY_LOST, ActiveFault, FaultTable
 from cluster.faults.plan import compose
 
 ROSTER = Roster(nodes=("n1", "n2", "n3", "n4", "n5"), voters=("n1", "n2", "n3", "n4", "n5"), leader="n2")
 S = 1_000_000
 
 
-def _grant(leases: LeaseTable, text: str, now: int = 0, by: str = "ada") -> Lease:
+def _grant(leases: FaultTable, text: str, now: int = 0, by: str = "ada") -> ActiveFault:
     fault = parse(text).resolved(ROSTER)
     assert isinstance(fault, model.Fault)
-    return leases.grant(fault, ROSTER, text, by, now)
+    return leases.add(fault, ROSTER, text, by, now)
 
 
-def _heal(leases: LeaseTable, text: str) -> list[int]:
+def _heal(leases: FaultTable, text: str) -> list[int]:
     heal = parse(text).resolved(ROSTER)
     assert isinstance(heal, model.Heal)
     return [lease.id for lease in leases.matching(heal)]
 
 
 def test_lease_describes_its_fault() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     lease = _grant(leases, "crash leader for 5s", now=3 * S)
     assert (lease.id, lease.kind, lease.text, lease.requested_text) == (
         1,
@@ -40,21 +40,21 @@ def test_lease_describes_its_fault() -> None:
         "crash leader for 5s",
     )
     assert (lease.client_name, lease.targets, lease.began_us, lease.until_us) == ("ada", ("n2",), 3 * S, 8 * S)
-    assert lease.residue == MEMORY_LOST
-    assert _grant(leases, "pause n1").residue == ""
+    assert lease.lasting_damage == MEMORY_LOST
+    assert _grant(leases, "pause n1").lasting_damage == ""
 
 
 def test_lease_without_a_duration_expires_by_default() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     assert _grant(leases, "pause n1").until_us == model.PAUSE_DEFAULT_US
-    assert _grant(leases, "cut ring").until_us == model.LEASE_DEFAULT_US
+    assert _grant(leases, "cut ring").until_us == model.FAULT_DEFAULT_US
 
 
 # ---- deadlines ----------------------------------------------------------------------------------------------------
 
 
 def test_lease_expires_exactly_at_its_deadline() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     lease = _grant(leases, "isolate n1 for 1s", now=5)
     assert leases.next_deadline() == 5 + S
     assert leases.expired(4 + S) == ()
@@ -62,7 +62,7 @@ def test_lease_expires_exactly_at_its_deadline() -> None:
 
 
 def test_expired_leases_are_reported_in_deadline_order() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     for text in ("pause n1 3s", "pause n2 1s", "pause n3 2s", "pause n4 9s"):
         _grant(leases, text)
     assert [lease.text for lease in leases.expired(3 * S)] == ["pause n2 for 1s", "pause n3 for 2s", "pause n1 for 3s"]
@@ -70,7 +70,7 @@ def test_expired_leases_are_reported_in_deadline_order() -> None:
 
 
 def test_freeze_suspends_deadlines() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     early = _grant(leases, "pause n1 5s")
     leases.freeze(2 * S)
     during = _grant(leases, "pause n2 1s", now=60 * S)
@@ -86,7 +86,7 @@ def test_freeze_suspends_deadlines() -> None:
 
 
 def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     early = _grant(leases, "pause n1 5s")
     moved = leases.set_pace(0.25, 1 * S)
     assert [(lease.id, lease.until_us) for lease in moved] == [(early.id, 17 * S)]  # four seconds were left of it
@@ -103,7 +103,7 @@ def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:
 
 
 def test_node_stays_paused_until_its_last_pause_ends() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     one, other = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2")
     leases.end(one.id)
     assert (leases.is_paused("n1"), leases.is_paused("n2"), leases.is_paused("n3")) == (True, True, False)
@@ -112,16 +112,16 @@ def test_node_stays_paused_until_its_last_pause_ends() -> None:
 
 
 def test_link_recovers_when_its_last_partition_ends() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     wide, narrow = _grant(leases, "isolate n1"), _grant(leases, "cut n1 > n2")
     leases.end(wide.id)
-    assert [(link.source, link.target, link.lease) for link in leases.plan().links] == [("n1", "n2", narrow.id)]
+    assert [(link.source, link.target, link.fault_id) for link in leases.plan().links] == [("n1", "n2", narrow.id)]
     leases.end(narrow.id)
     assert leases.plan().links == ()
 
 
 def test_plan_version_increases_only_on_change() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     versions = [leases.plan().version]
     pause = _grant(leases, "pause n1")
     cut = _grant(leases, "cut n1 | n2")
@@ -138,23 +138,23 @@ def test_plan_version_increases_only_on_change() -> None:
 
 
 def test_crash_removes_a_node_from_its_pauses() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     alone, both, crash = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2 7s"), _grant(leases, "crash n3")
-    over, smaller = leases.release(model.Pause, ("n1", "n3"))
+    over, smaller = leases.remove_targets(model.Pause, ("n1", "n3"))
     assert [lease.id for lease in over] == [alone.id]
     assert [(lease.id, lease.targets, lease.text, lease.until_us) for lease in smaller] == [
         (both.id, ("n2",), "pause n2 for 7s", 7 * S)
     ]
     assert [lease.id for lease in leases.active()] == [both.id, crash.id]
     assert leases.is_crashed("n3")  # releasing pauses does not release a crash
-    assert leases.release(model.Pause, ("n1",)) == ([], [])
+    assert leases.remove_targets(model.Pause, ("n1",)) == ([], [])
 
 
 # ---- undo and heal ------------------------------------------------------------------------------------------------
 
 
 def test_undo_ends_the_clients_own_newest_fault() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     first, second = _grant(leases, "pause n1", by="ada"), _grant(leases, "pause n2", by="ada")
     theirs = _grant(leases, "pause n3", by="bob")
     assert leases.newest_of("ada") == second
@@ -168,10 +168,10 @@ def test_undo_ends_the_clients_own_newest_fault() -> None:
 
 
 def test_shrinking_or_resuming_a_lease_keeps_its_undo_order() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     _grant(leases, "pause n1,n2")
     newest = _grant(leases, "cut ring")
-    leases.release(model.Pause, ("n1",))
+    leases.remove_targets(model.Pause, ("n1",))
     leases.freeze(1)
     leases.thaw(2)
     found = leases.newest_of("ada")
@@ -180,7 +180,7 @@ def test_shrinking_or_resuming_a_lease_keeps_its_undo_order() -> None:
 
 
 def test_heal_ends_faults_by_id_by_node_or_all() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     for text in ("pause n1", "cut n2 > n3", "crash n4", "cut ring", "slow n5 1s"):
         _grant(leases, text)
     assert _heal(leases, "heal") == [1, 2, 3, 4, 5]
@@ -191,12 +191,12 @@ def test_heal_ends_faults_by_id_by_node_or_all() -> None:
         4,
     ]  # a partition affects the nodes that it keeps from receiving; a ring affects all nodes
     assert _heal(leases, "heal 1 leader") == [1, 2, 4]
-    assert _heal(LeaseTable(), "heal") == []
-    assert _heal(LeaseTable(), "heal n1") == []
+    assert _heal(FaultTable(), "heal") == []
+    assert _heal(FaultTable(), "heal n1") == []
 
 
 def test_unknown_id_is_rejected_with_the_active_ids() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     with pytest.raises(UsageError, match=r"^fault #4 is not active; there are no active faults$"):
         _heal(leases, "heal 4")
     _grant(leases, "pause n1")
@@ -210,25 +210,25 @@ def test_unknown_id_is_rejected_with_the_active_ids() -> None:
 
 
 def test_fault_without_links_is_rejected_and_uses_no_id() -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     with pytest.raises(UsageError, match=r"^loss n1 > n1 20% does not affect any network link"):
         _grant(leases, "loss n1>n1 20%")
     assert _grant(leases, "pause n1").id == 1
 
 
 def test_leases_are_bounded() -> None:
-    leases = LeaseTable()
-    for _ in range(LEASES_MAX):
+    leases = FaultTable()
+    for _ in range(ACTIVE_FAULTS_MAX):
         _grant(leases, "loss n1>n2 1%")
-    with pytest.raises(UsageError, match=rf"too many active faults \(maximum {LEASES_MAX}\)"):
+    with pytest.raises(UsageError, match=rf"too many active faults \(maximum {ACTIVE_FAULTS_MAX}\)"):
         _grant(leases, "pause n1")
     leases.end(1)
-    assert _grant(leases, "pause n1").id == LEASES_MAX + 1
+    assert _grant(leases, "pause n1").id == ACTIVE_FAULTS_MAX + 1
 
 
 def test_instantaneous_fault_gets_its_own_id() -> None:
-    leases = LeaseTable()
-    assert (leases.next_id(), _grant(leases, "pause n1").id, leases.next_id()) == (1, 2, 3)
+    leases = FaultTable()
+    assert (leases.allocate_id(), _grant(leases, "pause n1").id, leases.allocate_id()) == (1, 2, 3)
 
 
 # ---- model-based test ------------------------------------------------------------------------------------------------
@@ -255,15 +255,15 @@ class Overlap(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.leases = LeaseTable()
+        self.leases = FaultTable()
         self.now = 1_000
         self.left_us: dict[int, int] = {}
-        self.known: dict[int, Lease] = {}
+        self.known: dict[int, ActiveFault] = {}
 
     @rule(text=_TEXTS, by=st.sampled_from(["ada", "bob"]))
     def grant(self, text: str, by: str) -> None:
         lease = _grant(self.leases, text, self.now, by)
-        self.known[lease.id], self.left_us[lease.id] = lease, model.lasting(lease.command)
+        self.known[lease.id], self.left_us[lease.id] = lease, model.active_duration_us(lease.command)
 
     @rule(us=st.integers(0, 2 * S))
     def pass_time(self, us: int) -> None:
@@ -314,7 +314,7 @@ TestOverlap = Overlap.TestCase
 
 @given(st.lists(_TEXTS, max_size=12))
 def test_ending_all_leases_leaves_no_state(texts: list[str]) -> None:
-    leases = LeaseTable()
+    leases = FaultTable()
     for text in texts:
         _grant(leases, text)
     for lease in leases.active():

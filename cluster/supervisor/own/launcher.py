@@ -14,13 +14,13 @@ import msgspec
 from cluster.core.types import NodeId
 from cluster.maelstrom.control import LaunchSpec, RouterSpec
 from cluster.supervisor.fleet import Launch
-from cluster.supervisor.members import Members
-from cluster.telemetry.specs import OwnSpec
+from cluster.supervisor.launcher import ProcessLauncher
+from cluster.telemetry.specs import UserNodeOptions
 
 ROUTER: Final = "router"
 
 
-class OwnMembers(Members):
+class UserNodeLauncher(ProcessLauncher):
     """Registers the router and the user's nodes with the supervisor, and builds the launch for each start."""
 
     def _register_processes(self) -> None:
@@ -29,9 +29,9 @@ class OwnMembers(Members):
         self._fleet.register(ROUTER, self._build_router_launch, is_node=False, can_pause=False)
 
     @property
-    def _options(self) -> OwnSpec:
-        assert self._spec.own is not None, "this class is only for user-supplied nodes"
-        return self._spec.own
+    def _options(self) -> UserNodeOptions:
+        assert self._spec.user_nodes is not None, "this class is only for user-supplied nodes"
+        return self._spec.user_nodes
 
     @property
     def log_dir(self) -> Path:
@@ -72,7 +72,7 @@ class OwnMembers(Members):
 
     def _build_router_spec(self) -> RouterSpec:
         return RouterSpec(
-            own=self._options,
+            options=self._options,
             nodes=self.nodes,
             clients=self._spec.clients,
             seed=self.seed,

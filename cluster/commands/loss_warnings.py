@@ -15,15 +15,15 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 
 
-def consequence(command: BaseCommand, roster: Roster) -> str | None:
+def predict_loss_warning(command: BaseCommand, roster: Roster) -> str | None:
     """Return a warning if the command would lose quorum or data.
 
     None means that the command is reversible, and that quorum is kept or was already lost. Raise `UsageError` if the
     command's targets, such as `leader`, cannot be mapped to nodes.
     """
-    if isinstance(command, model.Every):
+    if isinstance(command, model.Repeat):
         command.resolved(roster)
-        return consequence(command.command, roster)
+        return predict_loss_warning(command.command, roster)
     if not command.has_random_target:
         return _warning_for_one_choice(command, roster)
     if isinstance(command, model.Wipe):
