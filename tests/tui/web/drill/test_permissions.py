@@ -53,6 +53,8 @@ _host_access: list[list[str]] = []  # an audit hook cannot be removed, so it rec
 
 def _audit(event: str, arguments: tuple[object, ...]) -> None:
     if _host_access and (event == "open" or event.startswith(_HOST_EVENTS)):
+        if event == "open" and isinstance(arguments[0], int):
+            return  # a descriptor, such as that of a new .pyc file, whose path was audited when it was opened
         path = Path(str(arguments[0]))
         is_module = path.suffix == ".py" or "__pycache__" in path.parts
         is_checkpoint = "drills" in (path.name, path.parent.name)  # the drill saves one after every action
