@@ -7,12 +7,13 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from cluster.runtime import native
-from tests.architecture.source import Source, sources
+from tests.architecture.source import Source, release_sources, sources
 
 
 @pytest.fixture
@@ -101,6 +102,12 @@ def test_environment_variable_disables_or_locates_the_build(made: tuple[Path, Pa
 # ---- which modules can be compiled (see `MODULES`) -------------------------------------------------------------------
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _release_sources() -> Iterator[None]:
+    yield
+    release_sources()
+
+
 def _classes(source: Source) -> list[ast.ClassDef]:
     return [node for node in source.nodes if isinstance(node, ast.ClassDef)]
 
@@ -115,8 +122,14 @@ def _compiled() -> list[Source]:
 
 
 def _interpreted() -> list[Source]:
+    """Return the interpreted modules that may import from a compiled one."""
     files = {str(native.source_path(module)) for module in native.MODULES}
-    return [source for source in sources("cluster/", "tui/", "scenarios/") if source.path not in files]
+    imports = [f"from {module} import" for module in native.MODULES]
+    return [
+        source
+        for source in sources("cluster/", "tui/", "scenarios/")
+        if source.path not in files and source.mentions(*imports)
+    ]
 
 
 def test_every_listed_module_exists() -> None:

@@ -268,7 +268,7 @@ def test_a_missing_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> N
     assert "cannot read" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("operations", exhaustive_except([60, 200], [60]))
+@pytest.mark.parametrize("operations", exhaustive_except([40, 60, 200], [40]))
 def test_diagram_of_a_wide_history_fits_80_columns(
     operations: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
