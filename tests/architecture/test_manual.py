@@ -10,6 +10,7 @@ import pytest
 
 from scenarios.catalog import load_specs
 from tests.architecture.manual import DOCS, TABLES, listed_actions, regenerate, second_key
+from tests.marks import exhaustive_except
 from tui.cli import LazyCommandGroup
 from tui.modes.registry import load_modes
 
@@ -48,7 +49,10 @@ def test_named_commands_exist(page: Path) -> None:
     assert named <= set(LazyCommandGroup.HELP)
 
 
-@every_page
+# The examples in debugging.md run the simulator for several seconds.
+@pytest.mark.parametrize(
+    "page", exhaustive_except(PAGES, set(PAGES) - {DOCS / "debugging.md"}), ids=lambda page: page.name
+)
 def test_generated_tables_are_current(page: Path) -> None:
     """`python -m tests.architecture.manual` regenerates them."""
     text = page.read_text(encoding="utf-8")

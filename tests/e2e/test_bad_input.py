@@ -238,7 +238,7 @@ def test_port_in_use_is_reported(runtime: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
-        (["--data", "/proc/x"], "cannot use /proc/x for data"),
+        pytest.param(["--data", "/proc/x"], "cannot use /proc/x for data", marks=pytest.mark.exhaustive),
         pytest.param(["--record", "/proc/x"], "cannot write /proc/x", marks=pytest.mark.exhaustive),
         (["--record", "/dev/null/x"], "cannot write /dev/null/x: Not a directory"),
     ],

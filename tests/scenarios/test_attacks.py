@@ -101,6 +101,7 @@ def test_killed_zygote_is_reported_and_its_children_exit(tmp_path: Path) -> None
     assert (code, outcome["verdict"], outcome["why"]) == (4, "ERROR", "the zygote process exited: SIGKILL from outside")
 
 
+@pytest.mark.exhaustive
 def test_killed_server_is_reported_by_name_and_signal(tmp_path: Path) -> None:
     with paused_run(tmp_path) as run:
         server = run.server()
@@ -235,6 +236,7 @@ def test_removed_records_are_reported(tmp_path: Path) -> None:
     assert complained.splitlines()[-1] == f"faultline: {run_dir}/params.json: file is missing"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.exhaustive)])
 def test_background_run_can_be_ended_by_a_signal(tmp_path: Path, signum: signal.Signals) -> None:
     """A shell makes its background jobs ignore SIGINT."""

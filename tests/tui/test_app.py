@@ -91,13 +91,13 @@ LIVE_PANES = {"nodes", "phi", "topology", "events", "metrics", "spread"}
     ("size", "panes"),
     [
         ((200, 50), LIVE_PANES | {"why"}),
-        ((160, 45), LIVE_PANES | {"why"}),
+        pytest.param((160, 45), LIVE_PANES | {"why"}, marks=pytest.mark.exhaustive),
         ((120, 36), LIVE_PANES),
         ((100, 30), LIVE_PANES - {"spread"}),
         ((80, 24), {"nodes", "events"}),
         ((60, 18), {"nodes"}),
         ((59, 18), set()),
-        ((80, 17), set()),
+        pytest.param((80, 17), set(), marks=pytest.mark.exhaustive),
     ],
     ids=lambda value: "x".join(map(str, value)) if isinstance(value, tuple) else "",
 )

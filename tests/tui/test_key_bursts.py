@@ -59,7 +59,7 @@ async def wait_for_workers(app: FaultlineApp) -> None:
         await asyncio.gather(*(worker.wait() for worker in pending), return_exceptions=True)
 
 
-@pytest.mark.parametrize("seed", exhaustive_except(range(6), [0, 2, 3, 4]))
+@pytest.mark.parametrize("seed", exhaustive_except(range(6), [0, 2]))
 async def test_key_burst_runs_the_incident_selected_at_the_key_press(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

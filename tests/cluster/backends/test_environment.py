@@ -72,6 +72,7 @@ def test_server_inherits_only_what_it_needs_to_run(kind, program, configured, mo
     assert not inherited.keys() & configured.keys()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.parametrize(("kind", "program"), [pytest.param("etcd", "etcd", marks=needs_etcd), ("redis", "")])
 def test_real_server_starts_despite_the_users_settings(kind, program, configured, tmp_path):

@@ -139,8 +139,20 @@ def test_claim_type_without_a_verifier_is_rejected(small_sample, monkeypatch):
         verify(claim, facts)
 
 
+def json_tags(tally):
+    """Return the type tags of the example claims after a round trip through JSON."""
+    reasons = render_reasons(claim for examples in tally.examples.values() for claim, _ in examples)
+    return {reason["claim"]["type"] for reason in msgspec.json.decode(msgspec.json.encode(reasons))}
+
+
+def test_claims_about_raft_and_gossip_are_true_and_survive_json():
+    tally = check_runs([WITH_BUGS[1], WITH_TUNING], 80)
+    assert {"commit index", "violation", "suspected"} <= set(tally.answers)
+    assert len(json_tags(tally)) == len(tally.claims) > len(CLAIM_TYPES) / 2
+
+
+@pytest.mark.exhaustive
 def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
-    """The only default-tier test that uses `sample`, because each xdist worker that needs it would build it again."""
     assert set(sample.claims) == {kind.__name__ for kind in CLAIM_TYPES}
     assert set(sample.situations) == HARD_SITUATIONS
     assert set(sample.answers) == {
@@ -156,9 +168,7 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
         ROLE_OR_LEADER_CHANGE,
         *event_types(PROTOCOLS),
     }
-    reasons = render_reasons(claim for examples in sample.examples.values() for claim, _ in examples)
-    tags = {reason["claim"]["type"] for reason in msgspec.json.decode(msgspec.json.encode(reasons))}
-    assert len(tags) == len(CLAIM_TYPES)
+    assert len(json_tags(sample)) == len(CLAIM_TYPES)
 
 
 @pytest.mark.slow

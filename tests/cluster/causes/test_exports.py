@@ -122,6 +122,7 @@ def test_chrome_shows_faults_leaders_and_losses() -> None:
     assert any(event["name"] == "RequestVote to n1, n2 lost: network partition (fault #1)" for event in part)
 
 
+@pytest.mark.exhaustive
 def test_chrome_faults_share_tracks_and_simultaneous_losses_share_a_marker() -> None:
     """A track for each of 50 faults, or a marker for each message lost in a crash, would fill the window."""
     rough, course = traced_run(Setup(seed=2, steps=20_000))

@@ -15,7 +15,7 @@ CRASHES = Setup(seed=0, steps=4_000, fault_kinds=("crash", "cut"))
 @pytest.mark.parametrize(
     ("setup", "stride"),
     [
-        (PARTITIONED, 1_084),
+        pytest.param(PARTITIONED, 1_084, marks=pytest.mark.exhaustive),
         (CRASHES, 1_084),
         pytest.param(PARTITIONED, 271, marks=pytest.mark.exhaustive),
         pytest.param(CRASHES, 271, marks=pytest.mark.exhaustive),

@@ -8,11 +8,11 @@ from tests.cluster.example_nodes.challenges import CHALLENGES, install_node
 
 pytestmark = pytest.mark.processes
 
-QUICK = ("1-echo", "5c-efficient-kafka")
+MARKS = {"1-echo": (), "5c-efficient-kafka": pytest.mark.exhaustive}
 
 
-def mark_slow(names):
-    return [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in sorted(names)]
+def with_marks(names):
+    return [pytest.param(name, marks=MARKS.get(name, pytest.mark.slow)) for name in sorted(names)]
 
 
 def shorten(options):
@@ -24,14 +24,14 @@ def shorten(options):
     return f"{options} {rate} --time-limit 1"
 
 
-@pytest.mark.parametrize("name", mark_slow(CHALLENGES.keys() - {"3e-efficient-broadcast"}))  # 3e repeats 3d
+@pytest.mark.parametrize("name", with_marks(CHALLENGES.keys() - {"3e-efficient-broadcast"}))  # 3e repeats 3d
 def test_correct_solution_passes(name, own, tmp_path):
     challenge = CHALLENGES[name]
     report = own(install_node(tmp_path, challenge.solution), shorten(challenge.options))
     assert report["verdict"] == "pass", report["reason"]
 
 
-@pytest.mark.parametrize("name", mark_slow(CHALLENGES))
+@pytest.mark.parametrize("name", with_marks(CHALLENGES))
 def test_incorrect_solution_fails(name, own, tmp_path):
     challenge = CHALLENGES[name]
     report = own(install_node(tmp_path, challenge.solution, challenge.bug), shorten(challenge.options))

@@ -23,9 +23,8 @@ PARTITION = "at 0.3 partition n0 n1 | rest for 500ms"
 TUTORIAL_FIX = Bug("start=len(log) - 1", "start=acked[peer]", check="")
 
 
-@pytest.mark.parametrize(
-    "name", ["gossip.py", pytest.param("broadcast.mjs", marks=[needs_node_js, pytest.mark.exhaustive])]
-)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", ["gossip.py", pytest.param("broadcast.mjs", marks=needs_node_js)])
 def test_broadcast_survives_a_partition(name, own, tmp_path):
     report = own(install_node(tmp_path, name), BROADCAST, PARTITION)
     assert report["verdict"] == "pass", report["reason"]

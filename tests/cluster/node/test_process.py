@@ -92,6 +92,7 @@ async def test_malformed_spec_is_a_usage_error(processes: Processes, spec: bytes
     assert line.count("\n") == 1
 
 
+@pytest.mark.exhaustive
 async def test_paused_follower_detects_the_pause_and_starts_no_election(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:

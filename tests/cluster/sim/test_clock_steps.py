@@ -11,6 +11,7 @@ from cluster.sim.run import run
 from cluster.sim.run_policy import build_policy
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import SuspicionChanged
+from tests.marks import exhaustive_except
 
 FROM_US: Micros = 3 * SECOND
 
@@ -34,7 +35,12 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
 
 
 @pytest.mark.parametrize(
-    "fault", ["skew n2 +1h for 2s", "skew n2 -1h for 2s", "skew leader +1h for 1s", "skew all +1h for 500ms"]
+    "fault",
+    [
+        "skew n2 +1h for 2s",
+        "skew n2 -1h for 2s",
+        *exhaustive_except(["skew leader +1h for 1s", "skew all +1h for 500ms"], ()),
+    ],
 )
 def test_clock_step_causes_no_lasting_conviction(fault: str) -> None:
     setup = Setup(

@@ -33,6 +33,7 @@ def test_history_is_compacted_on_every_node() -> None:
         assert 0 < store.history.compacted_revision <= store.revision
 
 
+@pytest.mark.exhaustive
 def test_history_is_not_compacted_before_the_first_round() -> None:
     world = world_after(HOUSEKEEPING_INTERVAL_US - SECOND)
     for host in world.hosts.values():

@@ -60,7 +60,8 @@ def test_every_fault_counter_is_exercised(seeds: int) -> None:
         assert sum(getattr(done, field) for done in outcomes) > 0, field
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except((1, 4), (1,)))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seeds", [1, 4])
 def test_each_fault_kind_alone_violates_no_invariant(seeds: int) -> None:
     for kind in FAULTS:
         outcomes = [run(Setup(seed=seed, steps=4_000, fault_kinds=(kind,))) for seed in range(seeds)]

@@ -16,7 +16,6 @@ from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from cluster.sweep.engines import process_pool_engine
 from cluster.sweep.seeds import sweep
-from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 
 _ALL_UP = "expect n1,n2,n3,n4,n5 up within 1s: after 1.0 s n1,n3,n4,n5 are up, n2 is paused"
@@ -138,7 +137,8 @@ def test_repro_contains_the_script() -> None:
     assert replay(repro)[1]
 
 
-@pytest.mark.parametrize("last_seed", exhaustive_except((2, 5), (2,)))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("last_seed", [2, 5])
 def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> None:
     setup = msgspec.structs.replace(
         CALM, script=compile_script("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)

@@ -133,6 +133,7 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     assert far.counters == near.counters
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.timeout(120)
 def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -146,6 +147,7 @@ def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytes
     assert 8 <= totals.seed_count < SEEDS  # completed seeds are kept
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_scheduler_of_another_version_is_reported_in_one_line(tmp_path: Path) -> None:
     # The scheduler reads its version from the first package metadata on its path.

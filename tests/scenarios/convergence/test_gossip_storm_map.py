@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from scenarios.convergence.gossip_storm.member import Member, SavedState
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import SLOTS_PER_RANGE, Claim, SlotCache, SlotMap
-from tests.marks import exhaustive_except
 from tests.scenarios.convergence.members import BROKEN, FIXED, MemoryCluster
 
 RANGES = 3
@@ -89,7 +88,8 @@ def rounds(seed: int, **changed: str) -> int:
     return cluster.rounds_to_converge(limit=400)
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except((1, 3), (1,)))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seeds", [1, 3])
 def test_payload_matters_more_than_fanout(seeds: int) -> None:
     baseline, high_fanout, full_map, delta = (
         median(rounds(seed, **changed) for seed in range(seeds))

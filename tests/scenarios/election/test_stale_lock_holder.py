@@ -96,7 +96,7 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
         # fraud, payd, w1, the Redis server, and perhaps already w2
         (signal.SIGKILL, (), 4),
         pytest.param(signal.SIGTERM, (), 4, marks=pytest.mark.exhaustive),
-        (signal.SIGINT, (), 4),
+        pytest.param(signal.SIGINT, (), 4, marks=pytest.mark.exhaustive),
         # three etcd members and their proxies replace the Redis server
         pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=[needs_etcd, pytest.mark.exhaustive]),
     ],

@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(240)]
 SLUG, TTL_S = "stale-lock-holder", 1.0
 
 
+@pytest.mark.exhaustive
 async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs: RealRuns) -> None:
     run = await run_with_answer(real_runs, RunOptions(seed=7, is_manual=True), AS_PLANNED, stands_s=3 * TTL_S)
     outcome = outcome_of(run)

@@ -103,6 +103,7 @@ async def test_waiting_run_ends_when_its_client_detaches(tmp_path: Path) -> None
         os.kill(session.pid, 0)
 
 
+@pytest.mark.exhaustive
 async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) -> None:
     """The planned fault, injected manually without waiting for the window, works and marks the run as changed."""
     session = await open_run(tmp_path, without=("faults",))
@@ -124,6 +125,7 @@ async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) 
     assert not [line for line in records.trace("w1") if said[-1] < line["mono_ns"] <= landed]
 
 
+@pytest.mark.exhaustive
 async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     """Alongside the planned faults: clients whose responses were lost retry after three times the scale-1 timeout."""
     asked = RunOptions("broken", (), seed=5, scale=3.0)

@@ -70,6 +70,7 @@ def test_known_outcomes_catch_a_planted_evaluator_bug(sim, monkeypatch):
         known.check_report(report, code)
 
 
+@pytest.mark.exhaustive
 def test_miss_in_some_seeds_is_a_violation(sim):
     code, report = sim("at 1 crash n1\nat 1 expect leader up for 100ms", "--calm", seeds="0..5")
     counts = report["script"][1]["counts"]

@@ -13,8 +13,14 @@ from tui.state import UiState
 
 REGENERATE_HINT = "review the diff; if the change is intended, run: python -m tests.tui.golden"
 CASES = [pytest.param(scene, size, id=golden_path(scene, size).stem) for scene in SCENES for size in scene.sizes]
-# The default tier renders each scene at its first size, except where a larger size covers more code.
-DEFAULT_SIZES = {scene.name: scene.sizes[0] for scene in SCENES} | {
+# Other states of screens that the default tier already renders. Their panes have unit tests.
+EXHAUSTIVE_SCENES = {
+    *("raft-progress", "raft-why", "gossip-lag", "gossip-bands", "detector-ascii", "journal"),
+    *("run-course", "run-findings", "run-ascii", "console-pins", "console-severity", "console-service"),
+    *("time", "time-open", "time-line", "time-search", "time-ascii", "time-message"),
+}
+# The default tier renders every other scene at its first size, except where a larger size covers more code.
+DEFAULT_SIZES = {scene.name: scene.sizes[0] for scene in SCENES if scene.name not in EXHAUSTIVE_SCENES} | {
     "live-calm": (120, 36),
     "live-cut": (200, 50),
     "gossip-cut": (120, 36),
@@ -30,7 +36,7 @@ TIERED_CASES = [
         scene,
         size,
         id=golden_path(scene, size).stem,
-        marks=() if size == DEFAULT_SIZES[scene.name] else pytest.mark.exhaustive,
+        marks=() if size == DEFAULT_SIZES.get(scene.name) else pytest.mark.exhaustive,
     )
     for scene in SCENES
     for size in scene.sizes
@@ -39,6 +45,7 @@ TIERED_CASES = [
 
 def test_default_sizes_refer_to_existing_screens() -> None:
     assert set(DEFAULT_SIZES.items()) <= {(scene.name, size) for scene in SCENES for size in scene.sizes}
+    assert {scene.name for scene in SCENES} >= EXHAUSTIVE_SCENES
 
 
 @pytest.mark.parametrize(("scene", "size"), TIERED_CASES)

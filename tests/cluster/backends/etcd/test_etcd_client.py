@@ -17,6 +17,7 @@ from tests.cluster.backends.etcd.checks import CHECKS
 from tests.cluster.backends.etcd.group import ROOT
 from tests.cluster.backends.etcd.guarded import ENCODED, USER, guard_server
 from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
+from tests.marks import exhaustive_except
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120), needs_etcd]
 
@@ -196,7 +197,12 @@ def test_proxy_environment_variables_are_ignored(url: str, monkeypatch: pytest.M
             proxy.accept()
 
 
-@pytest.mark.parametrize("name", CHECKS)
+@pytest.mark.parametrize(
+    "name",
+    exhaustive_except(
+        CHECKS, ["put_get_delete", "a_transaction_compares_and_takes_one_branch", "a_revoked_lease_takes_its_keys"]
+    ),
+)
 def test_client_passes_the_kv_contract(name: str, url: str) -> None:
     done = checked(name, url)
     assert done.returncode == 0, done.stderr

@@ -83,6 +83,7 @@ def members(tmp_path: Path) -> Iterator[Members]:
     members.close()
 
 
+@pytest.mark.exhaustive
 @needs_etcd
 def test_three_members_form_a_cluster_and_survive_losing_one(members: Members) -> None:
     for name in NAMES:

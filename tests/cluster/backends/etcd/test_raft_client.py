@@ -38,6 +38,7 @@ async def test_client_passes_the_kv_contract(kv: RaftKv) -> None:
         await check(kv)
 
 
+@pytest.mark.exhaustive
 async def test_killed_leader_is_replaced_and_rejoins(running: Running, kv: RaftKv) -> None:
     await kv.put("before", "x")
     (leader,) = running.group.resolve("leader")
@@ -60,6 +61,7 @@ async def test_a_paused_node_has_no_role(running: Running) -> None:
     running.resume(leader)
 
 
+@pytest.mark.exhaustive
 async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: RaftKv) -> None:
     (leader,) = running.group.resolve("leader")
     others = [name for name in running.names if name != leader]

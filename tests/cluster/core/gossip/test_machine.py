@@ -171,6 +171,7 @@ def test_node_count_and_name_length_are_bounded() -> None:
     assert (lonely.nodes(), lonely.refused) == (["n1"], 2)
 
 
+@pytest.mark.exhaustive
 def test_a_hundred_nodes_with_full_keys_fit_every_datagram() -> None:
     world = World(NODES_MAX, GossipPolicy(fanout=2))
     for name in world.names:

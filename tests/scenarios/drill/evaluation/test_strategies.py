@@ -21,7 +21,7 @@ from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, everyt
 from tests.scenarios.drill.evaluation.table import LAB_SEEDS, score_strategy, simulated_total
 
 
-@pytest.mark.parametrize("seed", exhaustive_except(list(range(1, 17)), [1, 4]))
+@pytest.mark.parametrize("seed", exhaustive_except(list(range(1, 17)), [1]))
 @pytest.mark.parametrize("name", BLIND_STRATEGIES)
 def test_blind_strategy_averages_at_most_40_with_each_seed(name: str, seed: int) -> None:
     drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]

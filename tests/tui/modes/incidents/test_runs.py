@@ -280,6 +280,7 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
     assert harness.incident_runs.view.running_variants == ()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.timeout(120)
 async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:

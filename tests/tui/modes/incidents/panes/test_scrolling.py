@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from scenarios.watch.differences import Differences
 from scenarios.watch.run_pair import Change, RatedValue
 from scenarios.watch.table_summary import SummaryRow
+from tests.marks import exhaustive_except
 from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
@@ -36,7 +37,7 @@ def visible_rows(bench: Bench) -> set[str]:
     return {found[1] for row in rows if (found := re.match(r" +(u\d+|row \d+)", "".join(text for text, _ in row)))}
 
 
-@pytest.mark.parametrize("key", ["down", "pagedown"])
+@pytest.mark.parametrize("key", exhaustive_except(["down", "pagedown"], ["pagedown"]))
 @pytest.mark.parametrize("kind", ["table", "strips", "differences"])
 def test_keys_reach_every_row_of_a_zoomed_table(kind: str, key: str) -> None:
     bench = zoomed(kind)
@@ -44,6 +45,8 @@ def test_keys_reach_every_row_of_a_zoomed_table(kind: str, key: str) -> None:
     assert 0 < len(seen) < ROWS
     for _ in range(ROWS):
         seen |= visible_rows(bench.press(key))
+        if len(seen) == ROWS:
+            break
     assert len(seen) == ROWS
 
 
