@@ -98,7 +98,7 @@ async def test_servers_start_in_order_with_a_clean_environment_and_serve_other_c
     assert not (await lab.ask("put a b")).ok
     assert not (await lab.ask("workload 10")).ok
     view = await finish(lab)
-    assert view.traffic.result.vacuous  # the servers never connected to each other
+    assert view.traffic.result.vacuous_reason  # the servers never connected to each other
     counts = {server.node: (bool(server.sent), bool(server.received)) for server in view.traffic.counts.nodes}
     assert counts == {app.node: (True, True), db.node: (False, False)}
     assert (labs.base / "logs/app.log").read_text() == "serving\n"
@@ -119,7 +119,7 @@ async def test_workload_runs_through_an_adapter(labs, defect, adapter, failed):
     assert (await lab.order("get color")).value == "blue"  # written by another client, which is not a violation
     await lab.until(lambda view: view.ops and view.ops.ok >= 100)
     view = await finish(lab)
-    assert (list_failed_checks(view), view.traffic.result.vacuous) == (failed, "")
+    assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == (failed, "")
 
 
 @exhaustive
@@ -160,7 +160,7 @@ async def test_direct_connection_across_a_partition_is_reported(labs, port, faul
     await lab.order(fault)
     view = await finish(lab)
     warnings = [warning for warning in lab.all_of(NodeWarning) if str(view.servers[0].ports[0].port) in warning.message]
-    assert [(each.node, each.message) for each in warnings] == [("n2", view.traffic.result.vacuous)] * is_bypassed
+    assert [(each.node, each.message) for each in warnings] == [("n2", view.traffic.result.vacuous_reason)] * is_bypassed
 
 
 @exhaustive

@@ -292,7 +292,7 @@ class GroundTruth:
             self._step += 1
 
     def _observe_world(self, world):
-        leases = {lease.id: lease for lease in world.leases.active()}
+        leases = {lease.id: lease for lease in world.active_faults.active()}
         self.fault_starts += [
             (self._step, lease.id, lease.text) for lease in leases.values() if lease is not self._leases.get(lease.id)
         ]
@@ -343,7 +343,7 @@ class GroundTruth:
         message.lost_cause = cause
         message.culprits = frozenset(
             lease.id
-            for lease in world.leases.active()
+            for lease in world.active_faults.active()
             for link in lease.plan.links
             if (link.source, link.target) == (message.sender, message.receiver)
             and cause in causes
@@ -417,7 +417,7 @@ class GroundTruth:
 
     def _raft_step(self, original, raft, input, now):
         ready = original(raft, input, now)
-        self._turn.installed_snapshot |= ready.snapshot is not None
+        self._turn.installed_snapshot |= ready.snapshot_to_restore is not None
         if ready.persist is not None or raft.state.node not in self._terms:
             self._read_log(raft.state)
         return ready

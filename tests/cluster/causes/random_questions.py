@@ -231,7 +231,7 @@ def form_of(asked):
             "violation"
             if asked.violation
             else "message id"
-            if asked.message
+            if asked.message_id
             else "here"
             if asked.step is None
             else "step"
@@ -290,7 +290,7 @@ def quorum_situations(claim, step, truth):
         yield "voter unknown"
     if isinstance(claim, entry_claims.EntryCommitted):
         if quorum.is_ruled_out:
-            require(truth.setup.mistakes, f"a correct commit is accused: {claim}")
+            require(truth.setup.injected_bugs, f"a correct commit is accused: {claim}")
             yield "commit without a quorum"
         if newest_configuration(truth, claim.node, step)[1].voter_sets != tuple(each.voters for each in quorum.sets):
             yield "membership changed since the commit"
@@ -376,7 +376,7 @@ def _check_answer(reader, step, line, facts, tally, examples):
     """Ask one question. Return whether it had an answer."""
     reader.step = step
     try:
-        reasons = reader.answer(line).reasons
+        reasons = reader.execute(line).reasons
     except NotReached:
         return False
     answer = [reason.claim for reason in reasons]

@@ -49,7 +49,7 @@ def ask(*lines, debugger=None):
     """Run commands from the start of the run, and return the claims of the last answer."""
     debugger = debugger or finished_debugger(SETUP)
     debugger.step = 0
-    answers = [debugger.answer(line) for line in lines]
+    answers = [debugger.execute(line) for line in lines]
     return [reason.claim for reason in answers[-1].reasons]
 
 

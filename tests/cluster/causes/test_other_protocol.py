@@ -99,7 +99,7 @@ def debugger():
 
 
 def test_lost_message_is_traced_through_the_protocols_claims_to_a_timer(debugger):
-    reasons = debugger.answer("why Token lost").reasons
+    reasons = debugger.execute("why Token lost").reasons
     assert [(reason.step, type(reason.claim)) for reason in reasons] == [
         (4, claims.MessageLost),
         (3, claims.FaultStarted),
@@ -115,23 +115,23 @@ def test_lost_message_is_traced_through_the_protocols_claims_to_a_timer(debugger
 
 
 def test_protocols_events_messages_and_state_are_searchable(debugger):
-    assert [hit.step for hit in debugger.answer("find acquired").hits] == [1, 2, 4]
-    assert [hit.message for hit in debugger.answer("find token from n2 with lap = 1").hits] == [12]
-    assert debugger.answer("to n2 acquired").step == 2
-    assert debugger.answer("show n2 ring").text == ("n2 ring", "lap 1")
-    assert debugger.answer("show n3 lap").text == ("n3  lap 0",)
+    assert [hit.step for hit in debugger.execute("find acquired").matches] == [1, 2, 4]
+    assert [hit.message_id for hit in debugger.execute("find token from n2 with lap = 1").matches] == [12]
+    assert debugger.execute("to n2 acquired").step == 2
+    assert debugger.execute("show n2 ring").text == ("n2 ring", "lap 1")
+    assert debugger.execute("show n3 lap").text == ("n3  lap 0",)
 
 
 @pytest.mark.parametrize("line", ["find RequestVote", "find commit 3", "why n3 suspected", "show n1 log"])
 def test_words_of_the_built_in_protocols_are_unknown(debugger, line):
     with pytest.raises(UsageError):
-        debugger.answer(line)
+        debugger.execute(line)
 
 
 @pytest.mark.parametrize("export_format", ["mermaid", "chrome", "shiviz"])
 def test_diagram_and_exports_show_the_protocols_messages(debugger, export_format):
     assert [row.messages for row in build_rows(debugger.run.trace) if row.messages] == [(11,), (12,), (14,)]
-    assert "Token" in "".join(debugger.answer(f"export {export_format} -").text)
+    assert "Token" in "".join(debugger.execute(f"export {export_format} -").text)
 
 
 def test_generic_debugger_loads_no_built_in_explanation():

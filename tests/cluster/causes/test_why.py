@@ -247,7 +247,7 @@ def test_joint_configuration_counts_both_majorities():
     leader = election_wins(trace)[0].node
     reports = [
         report
-        for turn in trace.index(LogReplay).reconfigurations
+        for turn in trace.protocol_index(LogReplay).reconfigurations
         for report in turn.reports
         if isinstance(report, MembershipChanged)
     ]
@@ -265,7 +265,7 @@ def test_commit_is_counted_in_the_configuration_of_its_time():
     paused = next(one.step for one in trace.events if getattr(one.event, "state", "") == "paused")
     answer = explain_commit(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
     (committed,) = of_type(answer, entry_claims.EntryCommitted)
-    shrunk = trace.index(LogReplay).reconfigurations[-1]
+    shrunk = trace.protocol_index(LogReplay).reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
     assert [each.voters for each in committed.quorum.sets] == [PARTITIONED.members]
     assert committed.quorum.reached

@@ -89,7 +89,7 @@ class Harness:
         self.settle()
         for _ in range(1_000):
             for response in self.of_type(control.Response):
-                if response.request == self._last_request:
+                if response.request_id == self._last_request:
                     return response
             self.run(100 * MS, 50 * MS)
         raise AssertionError(f"no response to {text}")

@@ -43,7 +43,7 @@ def test_error_code_determines_the_outcome(command, code, outcome):
 def test_error_10_reports_the_wrong_workload():
     lab = responding(type="error", code=10)
     lab.command("get a")
-    assert [problem.severity for problem in lab.problems] == [ProblemKind.UNSUPPORTED]
+    assert [problem.kind for problem in lab.problems] == [ProblemKind.UNSUPPORTED]
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_timed_out_write_stays_open_for_a_late_response(delay_us, outcome):
     lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
     assert outcomes(lab) == [outcome]
     assert lab.engine.count_traffic().late == 1
-    assert all(problem.severity is ProblemKind.WARNING for problem in lab.problems)
+    assert all(problem.kind is ProblemKind.WARNING for problem in lab.problems)
 
 
 def test_every_operation_of_silent_nodes_completes_under_its_own_process():
@@ -96,13 +96,13 @@ def test_every_operation_of_silent_nodes_completes_under_its_own_process():
 def test_silent_node_fails_the_start_but_only_violates_the_protocol_after_a_restart():
     lab = Harness(lambda: lambda message: None, nodes=1, init_timeout_us=SECOND)
     lab.run(SECOND)
-    assert [problem.severity for problem in lab.problems] == [ProblemKind.FATAL]
+    assert [problem.kind for problem in lab.problems] == [ProblemKind.FATAL]
     lab = Harness(nodes=1, init_timeout_us=SECOND)
     lab.nodes["n0"] = lambda message: None
     lab.engine.disconnect("n0")
     lab.engine.connect("n0", 2, 101)
     lab.run(SECOND)
-    assert [problem.severity for problem in lab.problems] == [ProblemKind.VIOLATION]
+    assert [problem.kind for problem in lab.problems] == [ProblemKind.VIOLATION]
 
 
 def test_restart_repeats_init_and_topology():
@@ -161,7 +161,7 @@ def test_malformed_result_is_a_protocol_violation(workload, fields):
     lab = Harness(lambda: lambda message: reply(message, **fields), workload=workload)
     lab.engine.set_rate(100)
     lab.run(200 * MS)
-    assert {problem.severity for problem in lab.problems} == {ProblemKind.VIOLATION}
+    assert {problem.kind for problem in lab.problems} == {ProblemKind.VIOLATION}
 
 
 def test_witness_lists_every_lost_value():

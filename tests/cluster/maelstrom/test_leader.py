@@ -48,7 +48,7 @@ def test_two_leaders_in_one_term_are_a_violation():
     lab = Harness()
     for node in ("n0", "n1"):
         broadcast(lab, node, {"type": "append_entries", "term": 4})
-    assert [problem.severity for problem in lab.problems] == [ProblemKind.TWO_LEADERS]
+    assert [problem.kind for problem in lab.problems] == [ProblemKind.TWO_LEADERS]
 
 
 def test_without_terms_the_latest_claimant_leads_until_it_is_silent():

@@ -81,7 +81,7 @@ def test_full_queue_throttles_the_sender_until_the_receiver_reads():
     lab.write_lines("n0", *[PING] * (INBOX_MESSAGES_MAX + 1))
     lab.run(10 * MS)
     assert list(lab.engine.network.throttled) == ["n0"]
-    assert [(problem.node, problem.severity) for problem in lab.problems] == [("n0", ProblemKind.WARNING)]
+    assert [(problem.node, problem.kind) for problem in lab.problems] == [("n0", ProblemKind.WARNING)]
     lab.not_reading.clear()
     lab.settle()
     assert not lab.engine.network.throttled
@@ -121,7 +121,7 @@ def test_bad_output_is_a_violation_and_routing_continues(line, cause):
     lab = Harness()
     lab.write_lines("n0", line, PING)
     (problem,) = lab.problems
-    assert (problem.node, problem.severity) == ("n0", ProblemKind.VIOLATION)
+    assert (problem.node, problem.kind) == ("n0", ProblemKind.VIOLATION)
     assert cause in problem.text
     assert lab.received["n1"] == [PING]
 

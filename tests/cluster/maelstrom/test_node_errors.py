@@ -32,7 +32,7 @@ def test_hang_is_reported_once(pipes, cause):
     lab.pipes = pipes
     run_clients(lab)
     (problem,) = lab.problems
-    assert (problem.node, problem.severity) == ("n0", ProblemKind.WARNING)
+    assert (problem.node, problem.kind) == ("n0", ProblemKind.WARNING)
     assert cause in problem.text
 
 
@@ -74,7 +74,7 @@ def test_failed_start_names_the_malformed_response(output, cause):
     lab = Harness(lambda: lambda message: None, nodes=1, init_timeout_us=SECOND)
     lab.write_lines("n0", *output.split(b"\n"))
     lab.run(SECOND)
-    (fatal,) = (problem for problem in lab.problems if problem.severity is ProblemKind.FATAL)
+    (fatal,) = (problem for problem in lab.problems if problem.kind is ProblemKind.FATAL)
     assert cause in fatal.text
 
 

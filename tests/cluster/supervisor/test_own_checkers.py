@@ -54,7 +54,7 @@ class Run:
 )
 async def test_run_needs_enough_successes_and_a_final_read(writes, has_final_read, is_vacuous):
     view = await Run(writes).finish(has_final_read)
-    assert bool(view.traffic.result.vacuous) == is_vacuous
+    assert bool(view.traffic.result.vacuous_reason) == is_vacuous
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ async def test_partition_must_drop_a_message(by, overlaps, node_messages, drops,
     run.partition(1, by, ends=not overlaps)
     run.partition(2, by)
     run.checkers.handle_event(TrafficCounted(0, node_messages=node_messages, drops_by_fault=drops))
-    assert bool((await run.finish()).traffic.result.vacuous) == is_vacuous
+    assert bool((await run.finish()).traffic.result.vacuous_reason) == is_vacuous
 
 
 @pytest.mark.parametrize(("error", "state"), [(NOT_SWAPPED, "ok"), ("error 11", "violated")])
@@ -97,7 +97,7 @@ async def test_severity_of_a_problem_determines_the_verdict(severity, violated, 
     run.checkers.report_problem(Problem("n0", severity, "problem"))
     view = await run.finish()
     assert [name for name, check in view.checks.items() if check.state == "violated"] == violated
-    assert bool(view.traffic.result.vacuous) == is_vacuous
+    assert bool(view.traffic.result.vacuous_reason) == is_vacuous
 
 
 @pytest.mark.parametrize("has_fault", [False, True])
@@ -114,7 +114,7 @@ async def test_store_that_accepts_no_write_is_vacuous():
     for _ in range(SUCCESSES_MIN):
         run.operate("write", ("1",), "fail", ("1",), "error 11")
         run.operate("read", (), "ok", (None,))
-    assert (await run.finish()).traffic.result.vacuous
+    assert (await run.finish()).traffic.result.vacuous_reason
 
 
 @pytest.mark.parametrize("has_fault", [False, True])

@@ -87,7 +87,7 @@ async def test_each_overlapping_partition_must_block_traffic(drops, is_vacuous):
     run.partition(1, ends=False)
     run.partition(2)
     run.checkers.handle_event(TrafficCounted(0, node_messages=9, drops_by_fault=drops))
-    assert bool((await run.finish()).traffic.result.vacuous) == is_vacuous
+    assert bool((await run.finish()).traffic.result.vacuous_reason) == is_vacuous
 
 
 async def test_crash_violates_its_own_check():
@@ -105,5 +105,5 @@ async def test_partition_must_block_traffic(workload, proxied, drops, is_vacuous
     run.partition(1)
     run.checkers.handle_event(TrafficCounted(0, node_messages=proxied, drops_by_fault=drops))
     view = await run.finish(reads=bool(workload))
-    assert bool(view.traffic.result.vacuous) == is_vacuous
+    assert bool(view.traffic.result.vacuous_reason) == is_vacuous
     assert ("linearizable" in view.checks) == bool(workload)

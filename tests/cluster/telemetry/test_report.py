@@ -59,7 +59,7 @@ def test_ready_time_is_the_last_nodes_and_leader_time_the_first() -> None:
     assert reporter.build_report()["ready_ms"] is None
     reporter.feed([ready("n3", 280_000), role("n2", "leader", 2, 950_000)])
     assert reporter.all_ready
-    document = reporter.document()
+    document = reporter.build_report()
     assert (document["ready_ms"], document["leader_ms"]) == (280.0, 300.0)
     assert document["leaders"] == [{"term": 1, "node": "n1", "at_ms": 300.0}, {"term": 2, "node": "n2", "at_ms": 950.0}]
 

@@ -125,7 +125,7 @@ def test_dashboard_accepts_messages_without_record(monkeypatch: pytest.MonkeyPat
     specs = []
     monkeypatch.setattr("tui.cli.lab_dashboard.start_and_show_lab", lambda spec, *_, **__: specs.append(spec) or GOOD)
     assert run(["live", "--messages"]) == GOOD
-    assert [(spec.turns, spec.record) for spec in specs] == [(True, "")]
+    assert [(spec.tracing, spec.record) for spec in specs] == [(True, "")]
 
 
 def test_headless_messages_option_requires_record(capsys: pytest.CaptureFixture[str]) -> None:

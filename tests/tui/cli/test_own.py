@@ -31,8 +31,8 @@ def test_maelstrom_command_line_is_accepted(started):
     )
     assert run(["own", *line.split()]) == 0
     ((spec, _, for_us, _, _),) = started
-    assert (spec.members, spec.clients, spec.workload_rate, for_us) == (("n0", "n1"), 4, 1000, 20 * SECOND)
-    options = spec.own
+    assert (spec.node_names, spec.clients, spec.workload_rate, for_us) == (("n0", "n1"), 4, 1000, 20 * SECOND)
+    options = spec.user_nodes
     assert (options.command, options.latency_us, options.availability) == ((b"./node", b"extra"), 100 * MS, 1)
     assert (options.consistency, options.nemesis) == (("read-committed",), ("partition",))
 
@@ -40,7 +40,7 @@ def test_maelstrom_command_line_is_accepted(started):
 def test_options_follow_the_program_and_its_own_follow_the_separator(started):
     assert run(["own", "sh", "run", "--nodes", "n3,n1", "--headless", "--", "--verbose", "-n", "9"]) == 0
     spec = started[0][0]
-    assert (spec.own.command, spec.members) == ((b"sh", b"run", b"--verbose", b"-n", b"9"), ("n3", "n1"))
+    assert (spec.user_nodes.command, spec.node_names) == ((b"sh", b"run", b"--verbose", b"-n", b"9"), ("n3", "n1"))
 
 
 @pytest.mark.parametrize("option", ["--topology=line", "--consistency-models=serializable", "--nemesis-interval=2"])
@@ -54,7 +54,7 @@ def test_unused_option_is_accepted_with_a_warning(started, capsys, option):
 def test_program_path_may_contain_spaces(started, tmp_path, words):
     (tmp_path / "my node").touch(0o700)
     assert run(["own", *words, "--headless", "a b"]) == 0
-    assert started[0][0].own.command == (b"./my node", b"a b")
+    assert started[0][0].user_nodes.command == (b"./my node", b"a b")
 
 
 @pytest.mark.parametrize(

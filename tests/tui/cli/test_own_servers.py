@@ -44,8 +44,8 @@ def test_server_file_takes_the_shared_options_and_server_names_in_scripts(runs):
     line = "lab.toml --headless --clients 3n --ready-timeout 5s --allow-external --nemesis kill --script faults.txt"
     assert run(["own", *line.split()]) == 0
     ((spec, steps, *_),) = runs
-    assert (spec.own.servers.names, spec.clients, len(steps)) == (("db1", "db2", "monitor"), 6, 1)
-    assert (spec.own.init_timeout_us, spec.own.allows_external, spec.own.nemesis) == (5 * SECOND, True, ("kill",))
+    assert (spec.user_nodes.servers.names, spec.clients, len(steps)) == (("db1", "db2", "monitor"), 6, 1)
+    assert (spec.user_nodes.init_timeout_us, spec.user_nodes.allows_external, spec.user_nodes.nemesis) == (5 * SECOND, True, ("kill",))
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def test_server_file_takes_the_shared_options_and_server_names_in_scripts(runs):
 )
 def test_defaults_depend_on_the_kind_of_lab(runs, line, workload, timeout_s):
     assert run(["own", "--headless", *line.split()]) == 0
-    own = runs[0][0].own
+    own = runs[0][0].user_nodes
     assert (own.workload, own.init_timeout_us, own.allows_external) == (workload, timeout_s * SECOND, False)
 
 

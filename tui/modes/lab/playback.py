@@ -81,7 +81,7 @@ class PlaybackController:
     @property
     def position(self) -> PlaybackProgress:
         """The playback position, together with the log lines that match the user's filter."""
-        return replace(self._playback.position, matches=self._search.hits if self._search is not None else None)
+        return replace(self._playback.progress, matches=self._search.hits if self._search is not None else None)
 
     def do(self, action_name: str) -> None:
         """Run a replay action from `replay_keys.REPLAY_ACTIONS`, such as "step-on" (forward) or "step-back"."""

@@ -53,7 +53,7 @@ def test_lost_message_is_traced_to_its_fault_and_to_the_client_request():
     ],
 )
 def test_search_finds_types_values_and_text_in_bodies(pattern, messages):
-    assert [hit.message for hit in ask(lost_broadcast(), f"find {pattern}").hits] == messages
+    assert [hit.message_id for hit in ask(lost_broadcast(), f"find {pattern}").matches] == messages
 
 
 def test_violation_lists_the_witness_and_the_faults_that_dropped_messages():

@@ -260,8 +260,8 @@ async def ask_why_after_a_suspicion(app, session, pilot):
         session.hear(TraceBatch(node, body))
     session.emit(SupervisorTick(live_reports.START_US + trace.turns[-1].at_us + SECOND, 0))
     await pilot.press("W")
-    await until(pilot, lambda: app.store.get(DebugView).reasons and app.focused_pane() == "debugger_why")
-    return [reason.claim for reason in app.store.get(DebugView).reasons]
+    await until(pilot, lambda: app.store.mode_view(DebugView).reasons and app.focused_pane() == "debugger_why")
+    return [reason.claim for reason in app.store.mode_view(DebugView).reasons]
 
 
 async def test_lab_traced_from_the_start_explains_a_suspicion_from_before_the_timeline_was_opened(monkeypatch):

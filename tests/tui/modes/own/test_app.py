@@ -52,7 +52,7 @@ class User:
 
     @property
     def selected(self):
-        return selection.selected_message(self.app.store.get(DebugView), self.app.store.ui)
+        return selection.selected_message(self.app.store.mode_view(DebugView), self.app.store.ui)
 
     def text(self, pane):
         return " ".join(text_of(self.app, pane).replace("│", " ").split())
@@ -93,7 +93,7 @@ async def test_failed_start_quits_without_a_dialog():
     lab = SampleLab()
     async with dashboard(lab.view) as user:
         assert user.app.return_code is None
-        user.app.store.feed((traffic.PhaseChanged(lab.tick(), traffic.PHASE_FAILED, "n0 exited"),))
+        user.app.store.apply_events((traffic.PhaseChanged(lab.tick(), traffic.PHASE_FAILED, "n0 exited"),))
         assert user.app.return_code == 0
 
 
@@ -118,7 +118,7 @@ async def test_lost_value_is_found_and_traced_to_the_partition():
     lab.add(e.LabClosed(lab.tick(), clean=True, reason="done"))
     async with dashboard(lab.view, observer=True) as user:
         await user.press("4")
-        await user.until(lambda: user.app.store.get(DebugView).branch.rows)
+        await user.until(lambda: user.app.store.mode_view(DebugView).branch.rows)
         await user.press("slash", '"17"', "enter")
         assert user.selected == 3
         await user.press("e")
