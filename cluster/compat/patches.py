@@ -99,7 +99,9 @@ def add_keywords(signature: Signature, keywords: Mapping[str, str]) -> Signature
     """Add the old keywords to a signature, as optional keyword-only parameters."""
     from inspect import Parameter
 
-    old = [Parameter(name, Parameter.KEYWORD_ONLY, default=...) for name in keywords]
+    old = [
+        Parameter(name, Parameter.KEYWORD_ONLY, default=...) for name in keywords if name not in signature.parameters
+    ]
     return signature.replace(
         parameters=sorted([*signature.parameters.values(), *old], key=lambda parameter: parameter.kind)
     )

@@ -160,7 +160,9 @@ async def test_direct_connection_across_a_partition_is_reported(labs, port, faul
     await lab.order(fault)
     view = await finish(lab)
     warnings = [warning for warning in lab.all_of(NodeWarning) if str(view.servers[0].ports[0].port) in warning.message]
-    assert [(each.node, each.message) for each in warnings] == [("n2", view.traffic.result.vacuous_reason)] * is_bypassed
+    assert [(each.node, each.message) for each in warnings] == [
+        ("n2", view.traffic.result.vacuous_reason)
+    ] * is_bypassed
 
 
 @exhaustive

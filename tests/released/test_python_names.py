@@ -21,6 +21,7 @@ from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import Change, Persisted, Tick
 from cluster.runtime import native
 from scenarios.card import view
+from scenarios.spec.view import Column as CurrentColumn
 from tests.released.samples import RELEASES
 from tests.released.signatures import find_problem, read_names
 
@@ -194,7 +195,8 @@ def test_view_classes_keep_their_positional_order():
         "> 1",
         "== 1",
     )
-    assert type(column) is view.Column
+    assert type(column) is CurrentColumn
+    assert isinstance(column, view.Column)
     assert isinstance(column, Column)
     orders = View("orders", "order", "id", (column,), counter=(column,))
     assert orders.column == orders.counter == (column,)

@@ -86,7 +86,7 @@ class FakePlayback(FakeSession):
         return fold(EMPTY, self._playback[0])
 
     @property
-    def position_us(self) -> int:
+    def playback_time_us(self) -> int:
         return (self.place - 1) * 1_000_000
 
     @property
@@ -102,8 +102,8 @@ class FakePlayback(FakeSession):
     def set_speed(self, speed: float) -> None:
         self.speed = speed
 
-    def seek(self, position_us: int) -> ClusterView:
-        return self._go(position_us // 1_000_000 + 1)
+    def seek(self, playback_time_us: int) -> ClusterView:
+        return self._go(playback_time_us // 1_000_000 + 1)
 
     def step(self, events: int = 1) -> ClusterView:
         self.playing = False
@@ -116,9 +116,9 @@ class FakePlayback(FakeSession):
         return FakeSearch(self._playback, wanted)
 
     @property
-    def position(self) -> PlaybackProgress:
+    def progress(self) -> PlaybackProgress:
         found = build_outline(enumerate(self._playback))
-        return PlaybackProgress(self.position_us, self.length_us, found.chapter_at(self.place), found)
+        return PlaybackProgress(self.playback_time_us, self.length_us, found.chapter_at(self.place), found)
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         begins = [chapter.event_count for chapter in self.position.outline.chapters]

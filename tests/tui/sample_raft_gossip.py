@@ -222,7 +222,7 @@ def split_brain() -> ClusterView:
     old = (e.TermRun(900, 6), e.TermRun(1100, 7))
     for node in names(12):
         suspects = SIDE_B if node in SIDE_A else SIDE_A
-        common = {"beliefs": beliefs(node, names(12), suspects), "membership_digest": 1 if node in SIDE_A else 2}
+        common = {"peer_statuses": beliefs(node, names(12), suspects), "membership_digest": 1 if node in SIDE_A else 2}
         if node in SIDE_A:
             match = followers.get(node, 1204)
             extra: dict[str, object] = {"last_index": match, "commit": min(match, 1203)}

@@ -134,7 +134,7 @@ def test_every_declared_screen_overlay_and_pane_can_be_loaded(mode: Mode[Control
     for name in mode.screens:
         screen = MODES.load_screen(name)
         assert {
-            screen.TITLE,
+            screen.TITLE_BAR_ID,
             screen.SUMMARY_BAR_ID,
             screen.NARRATION_BAR_ID,
             *(pane.name for pane in screen.PANES),

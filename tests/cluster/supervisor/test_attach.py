@@ -186,7 +186,7 @@ async def test_command_is_forwarded_with_its_client_and_request_id() -> None:
     seat, _ = room.attach("ada")
     seat.received(SubmitCommand(7, "heal"))
     assert room.asked == [("ada", 7, "heal", False)]
-    with pytest.raises(ProtocolError, match="unexpected Batch"):
+    with pytest.raises(ProtocolError, match="unexpected NodeEventBatch"):
         seat.received(NodeEventBatch(()))
 
 

@@ -76,7 +76,7 @@ def state(
         "proposals_waiting": 0,
         "disk_busy_us": 0,
         "fsync_us": 0,
-        "beliefs": (),
+        "peer_statuses": (),
         "gossip_rounds": 0,
         "membership_digest": 0,
         "sent": 0,

@@ -45,7 +45,11 @@ def test_server_file_takes_the_shared_options_and_server_names_in_scripts(runs):
     assert run(["own", *line.split()]) == 0
     ((spec, steps, *_),) = runs
     assert (spec.user_nodes.servers.names, spec.clients, len(steps)) == (("db1", "db2", "monitor"), 6, 1)
-    assert (spec.user_nodes.init_timeout_us, spec.user_nodes.allows_external, spec.user_nodes.nemesis) == (5 * SECOND, True, ("kill",))
+    assert (spec.user_nodes.init_timeout_us, spec.user_nodes.allows_external, spec.user_nodes.nemesis) == (
+        5 * SECOND,
+        True,
+        ("kill",),
+    )
 
 
 @pytest.mark.parametrize(

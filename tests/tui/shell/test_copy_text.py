@@ -47,7 +47,7 @@ def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None
     opened = replace(run.description, settings={**run.description.settings, "fencing": "on"})
     words = shlex.split(
         format_focused_pane(
-            "course", replace(view, runs={side: replace(run, description=opened)}), with_fields(RUN, side=side)
+            "course", replace(view, runs={side: replace(run, description=opened)}), with_fields(RUN, variant=side)
         )
     )
     assert words[:4] == ["faultline", "run", "stale-lock-holder", "--variant"]

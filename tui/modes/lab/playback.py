@@ -10,7 +10,7 @@ A *chapter* is a section of the recording that covers one cause, such as a fault
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
@@ -46,7 +46,7 @@ class Playback(Protocol):
     @property
     def playing(self) -> bool: ...
     @property
-    def position_us(self) -> int: ...  # since the start of the recording
+    def playback_time_us(self) -> int: ...  # since the start of the recording
     @property
     def length_us(self) -> int: ...
     @property
@@ -54,19 +54,26 @@ class Playback(Protocol):
     def pause(self) -> None: ...
     def resume(self) -> None: ...
     def set_speed(self, speed: float, /) -> None: ...
-    def seek(self, position_us: int, /) -> ClusterView: ...
+    def seek(self, playback_time_us: int, /) -> ClusterView: ...
     def step(self, events: int = ..., /) -> ClusterView: ...
     # Steps by log lines, counting only those for which `matches` returns true.
     def step_line(self, lines: int = ..., matches: Callable[[LogLine], bool] = ..., /) -> ClusterView: ...
     def step_chapter(self, chapters: int = ..., /) -> ClusterView: ...
     def search(self, matches: Callable[[LogLine], bool], /) -> RecordingSearch: ...
     @property
-    def position(self) -> PlaybackProgress:
+    def progress(self) -> PlaybackProgress:
         """The current position and the chapters."""
 
     @property
     def current_event_text(self) -> str:
         """A description of the newest event in the view."""
+
+
+if TYPE_CHECKING:
+    from cluster.session.playback import Playback as RecordingPlayback
+
+    # The lab controller casts its session to `Playback`. This makes mypy check that the real class fits.
+    _IMPLEMENTATION: type[Playback] = RecordingPlayback
 
 
 class PlaybackController:
@@ -101,7 +108,7 @@ class PlaybackController:
                 event_text = playback.current_event_text
             case "second-on" | "second-back":
                 by_us = SECOND_US if action_name == "second-on" else -SECOND_US
-                self._store.replace_cluster_view(playback.seek(playback.position_us + by_us))
+                self._store.replace_cluster_view(playback.seek(playback.playback_time_us + by_us))
             case "begin":
                 self._store.replace_cluster_view(playback.seek(0))
             case "finish":
@@ -126,7 +133,7 @@ class PlaybackController:
         if playback.playing:
             playback.pause()
             return
-        if playback.position_us >= playback.length_us:
+        if playback.playback_time_us >= playback.length_us:
             self._store.replace_cluster_view(playback.seek(0))
         playback.resume()
 
@@ -151,7 +158,7 @@ class PlaybackController:
     def pause_at_end(self) -> None:
         """Pause if playback has reached the end of the recording."""
         playback = self._playback
-        if playback.playing and playback.position_us >= playback.length_us:
+        if playback.playing and playback.playback_time_us >= playback.length_us:
             # Seek too, because the playback clock can reach the end before the last event has been applied.
             self._store.replace_cluster_view(playback.seek(playback.length_us))
             playback.pause()

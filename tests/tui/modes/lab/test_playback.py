@@ -55,7 +55,7 @@ def test_enter_seeks_to_selected_line() -> None:
     assert bench.dashboard.opened == ["inspect"]
     bench.dashboard.lit = "events"
     bench.press(*["up"] * 20, "enter")
-    assert (playback.position_us, bench.store.ui.follow) == (0, True)
+    assert (playback.playback_time_us, bench.store.ui.follow) == (0, True)
     assert bench.dashboard.opened == ["inspect"]
 
 

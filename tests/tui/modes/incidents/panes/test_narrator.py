@@ -128,7 +128,7 @@ def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
     assert calm.incident is not None
     assert current_sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.incident.symptoms)}."
     assert calm.incident.symptoms
-    assert "Watch" not in current_sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
+    assert "Watch" not in current_sentence(calm, with_fields(UIS["run"], variant="canonical"))[0]
     broken = calm.runs["broken"]
     spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
     assert current_sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
@@ -201,7 +201,7 @@ def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     ended = replace(over.runs["broken"], outcome=None, lost_reason="stopped before completion")
     view = replace(over, runs={**over.runs, "broken": ended})
     assert current_sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: stopped before completion."
-    assert current_sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
+    assert current_sentence(view, with_fields(UIS["run"], variant="canonical"))[0].startswith("The fixed run passed")
 
 
 def test_manual_run_names_changed_settings_first() -> None:
@@ -337,7 +337,7 @@ def test_changed_setting_shows_the_run_key() -> None:
     said = "The next broken run uses fencing=on as its only change: press b to run it, or v for both."
     does = f"fencing: {turned.settings[0].help}."
     assert current_sentence(turned, UIS["run"])[0] == f"{said} {does}"
-    assert "the fixed run passed" in current_sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
+    assert "the fixed run passed" in current_sentence(turned, with_fields(UIS["run"], variant="canonical"))[0]
     back = replace(turned, overrides={"broken": {"fencing": "off"}})
     assert "the fixed run passed" in current_sentence(back, UIS["run"])[0]
     run = back.runs["broken"]

@@ -95,7 +95,7 @@ OTHER_SIZES = tuple(size for size in SIZES if size not in DEFAULT_SIZES)
 UIS = {
     "list": ui_state(screen="incidents", slug="stale-lock-holder"),
     "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", setting="fencing"),
-    "ascii": ui_state(screen="run", ascii=True, side="canonical", violation_index=3),
+    "ascii": ui_state(screen="run", ascii=True, variant="canonical", violation_index=3),
     "lost": ui_state(
         screen="run",
         slug="no-such",
@@ -103,7 +103,7 @@ UIS = {
         setting="none",
         violation_index=10_000,
         scroll=10_000,
-        side="canonical",
+        variant="canonical",
     ),
 }
 
