@@ -385,9 +385,6 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     "cluster.core.ringstore.ring": {
         "even_tokens": {"each": "tokens_per_node"},
     },
-    "cluster.faults.plan": {
-        "decide": {"dice": "rng"},
-    },
     "scenarios.election.lock_leak_crash.holds": {
         "Holds.has_lease": {"life": "worker_id"},
         "Holds.renew_lease": {"life": "worker_id"},
@@ -429,13 +426,6 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     },
     "scenarios.kit.traffic": {
         "Traffic.send_steadily": {"parts": "pipelines", "lasts_ms": "duration_ms"},
-    },
-    "scenarios.spec.sources": {
-        "kind_of": {"line": "record"},
-    },
-    "scenarios.spec.view_matching": {
-        "meets_conditions": {"line": "record", "column": "selector"},
-        "stage_text": {"line": "record"},
     },
     "scenarios.transactions._2pc_in_doubt.leadership": {
         "LeaseLeadership.__init__": {"tell": "on_elected"},

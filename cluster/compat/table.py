@@ -284,6 +284,7 @@ NAMES: Final[dict[str, str]] = {
     "cluster.core.types:SNAPSHOT_PIECES_MAX": "SNAPSHOT_CHUNKS_MAX",
     "cluster.core.types:SNAPSHOT_PIECE_BYTES": "SNAPSHOT_CHUNK_BYTES",
     "cluster.core.waiting:Proposals": "PendingProposals",
+    "cluster.faults:decide": "cluster.faults.plan:decide",
     "cluster.telemetry.control:History": "HistoryBatch",
     "cluster.telemetry.events:AppliedMark": "DigestReported",
     "cluster.telemetry.events:FaultHeard": "FaultPlanApplied",
@@ -763,7 +764,7 @@ CALLS: Final[dict[str, Call]] = {
     "cluster.check.operations:operations_in_order": Call(keywords={"passed": "skipped"}),
     "cluster.check.operations:operations_of_entries": Call(keywords={"passed": "skipped"}),
     "cluster.core.ringstore.ring:even_tokens": Call(keywords={"each": "tokens_per_node"}),
-    "cluster.faults.plan:decide": Call(keywords={"dice": "rng"}),
+    "cluster.faults:decide": Call(keywords={"dice": "rng"}),
     "scenarios.card.view:Column": Call(
         keywords={"of": "source", "stage": "stages", "row": "row_field", "gauge": "gauge_max"}
     ),
@@ -786,6 +787,11 @@ CALLS: Final[dict[str, Call]] = {
         }
     ),
     "scenarios.card.view:Window": Call(keywords={"what": "description"}),
+    "scenarios.card.view:column_part_for": Call(keywords={"line": "record"}),
+    "scenarios.card.view:field": Call(keywords={"line": "record"}),
+    "scenarios.card.view:kind_of": Call(keywords={"line": "record"}),
+    "scenarios.card.view:meets_conditions": Call(keywords={"column": "selector", "line": "record"}),
+    "scenarios.card.view:said": Call(keywords={"line": "record"}),
     "scenarios.kit.bus:open_bus": Call(keywords={"acks_itself": "auto_ack"}),
     "scenarios.kit.failpoint:Failpoints": Call(
         keywords={"tell": "trace", "say": "notify_runner", "act": "raise_signal"}
@@ -826,11 +832,6 @@ CALLS: Final[dict[str, Call]] = {
     "scenarios.records:Params": Call(keywords={"toggles": "settings"}),
     "scenarios.records:asked": Call(keywords={"wanted": "intent_ids", "silences_max": "timeouts_max"}),
     "scenarios.records:read_from_ns": Call(keywords={"disks": "dumps"}),
-    "scenarios.spec.sources:field": Call(keywords={"line": "record"}),
-    "scenarios.spec.sources:kind_of": Call(keywords={"line": "record"}),
-    "scenarios.spec.view_matching:column_part_for": Call(keywords={"line": "record"}),
-    "scenarios.spec.view_matching:meets_conditions": Call(keywords={"line": "record", "column": "selector"}),
-    "scenarios.spec.view_matching:stage_text": Call(keywords={"line": "record"}),
     "scenarios.viewing:Column": Call(
         keywords={"of": "source", "stage": "stages", "row": "row_field", "gauge": "gauge_max"},
         positional="title of show where row until bad good",
@@ -850,4 +851,7 @@ CALLS: Final[dict[str, Call]] = {
         positional="title rows workload column counter",
     ),
     "scenarios.viewing:Window": Call(keywords={"what": "description"}),
+    "scenarios.viewing:field": Call(keywords={"line": "record"}),
+    "scenarios.viewing:kind_of": Call(keywords={"line": "record"}),
+    "scenarios.viewing:meant": Call(keywords={"column": "selector", "line": "record"}),
 }

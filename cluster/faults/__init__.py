@@ -1,5 +1,5 @@
 """Active faults: the table that tracks each fault's owner and deadline, and the fault plan that nodes apply."""
 
-from cluster.faults.plan import FaultPlan, NodeFault, decide
+from cluster.faults.plan import FaultPlan, NodeFault
 
-__all__ = ["FaultPlan", "NodeFault", "decide"]
+__all__ = ["FaultPlan", "NodeFault"]
