@@ -34,3 +34,8 @@ def traced_run(setup: Setup) -> tuple[RunTrace, SteppedRun]:
 def election_wins(trace: RunTrace) -> list[Turn]:
     """Return the turns in which a node became leader."""
     return [turn for turn in trace.turns if (role := turn.change("role")) is not None and role.after == "leader"]
+
+
+def stored_bytes(step_times):
+    """Return the size of the data that a `StepTimes` holds."""
+    return sum(column.itemsize * len(column) for column in step_times._columns)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 from collections.abc import Callable
 
 import pytest
@@ -24,7 +23,7 @@ from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, decode_turn_reports, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, GapCause, Turn
 from tests.cluster.causes.live_reports import START_US, events, reports
-from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
+from tests.cluster.causes.runs import PARTITIONED, election_wins, stored_bytes, traced_run
 from tests.cluster.telemetry.sample_events import opened
 
 MANY = len(FIELDS)
@@ -153,7 +152,7 @@ def test_live_trace_drops_its_older_half_at_the_limit() -> None:
     run.merge_until(1 << 60)
     assert len(run.trace.turns) < len(whole.turns) / 2
     assert run.trace.turns[-1] == whole.turns[-1]
-    assert len(pickle.dumps(run.step_times)) < 800 * 16 + 500  # two 8-byte numbers per step
+    assert stored_bytes(run.step_times) < 800 * 16 + 300  # two 8-byte numbers per step
     assert run.at_us(whole.turns[-1].step) == whole.turns[-1].at_us
     for node in PARTITIONED.members:
         assert (

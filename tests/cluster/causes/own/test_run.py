@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import pickle
 
 import pytest
 from msgspec.structs import replace
@@ -25,6 +24,7 @@ from cluster.telemetry.traffic import (
     RunChecked,
 )
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
+from tests.cluster.causes.runs import stored_bytes
 
 
 def ask(lab, line):
@@ -196,7 +196,7 @@ def run_partitioned_lab(message_count):
 def test_step_times_are_discarded_with_the_steps():
     run = run_partitioned_lab(1_000)
     assert run.steps_available == 2_004
-    assert len(pickle.dumps(run.step_times)) < 1_000
+    assert stored_bytes(run.step_times) < 800
     assert all(run.at_us(turn.step) == turn.at_us for turn in run.trace.turns if turn.input_kind != TRACE_STARTED)
 
 
