@@ -1,7 +1,9 @@
-"""Converts the records of a trace to claims. A `Claim` is one line of a `why` answer, stored as data.
+"""Converts the records of a trace to claims. A `Claim` is one line of the debugger's output, stored as data.
 
 For example, a `Turn` (one node's handling of one input) becomes the claim "n2 receives RequestVote from n1 and votes
 for n1". A `Gap` (a period that is missing from a node's trace) becomes a claim that the trace is incomplete.
+
+The run's protocols, such as Raft and gossip, add their own details through a `ProtocolSet`.
 """
 
 from __future__ import annotations
@@ -98,7 +100,7 @@ def _build_input(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.
 
 
 def build_turn_claim_without_trace(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> InputHandled:
-    """Describe a turn's input and effects. `message_id` identifies the received message (0: unknown)."""
+    """Describe a turn's input and effects from the turn alone. `message_id` is the received message, or 0."""
     handled = InputHandled(turn.step, turn.node, _build_input(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
         handled = explainer.add_turn_details(handled, turn)
@@ -106,7 +108,10 @@ def build_turn_claim_without_trace(protocols: ProtocolSet, turn: Turn, message_i
 
 
 def build_turn_claim(trace: RunTrace, turn: Turn) -> InputHandled:
-    """Describe a turn's input and effects. Use the trace to mark a duplicate message and to omit uncertain effects."""
+    """Describe a turn's input and effects, and mark a duplicate message.
+
+    The effects are omitted if the turn lies in a gap, where the node's state is unknown.
+    """
     delivery = trace.find_message(turn.trigger)
     handled = build_turn_claim_without_trace(trace.protocols, turn, 0 if delivery is None else turn.trigger)
     if delivery is not None and isinstance(handled.input, MessageInput):
@@ -139,7 +144,7 @@ def build_turn_or_gap_claim(trace: RunTrace, turn: Turn) -> Claim:
 
 
 def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Report `gap` in an answer about `step`. The claim refers to that step, or to the end of the gap if earlier."""
+    """Report `gap` in an answer about `step`. The claim's step is the earlier of `step` and the gap's end."""
     return TraceIncomplete(
         step if gap.resumed_step is None else min(step, gap.resumed_step),
         gap.node,
@@ -165,5 +170,5 @@ def build_external_event_claim(external_event: ExternalEvent) -> Claim:
 
 
 def build_node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
-    """Describe a node's state after `step` in each protocol that has a one-line status."""
+    """Describe a node's state after `step`, for `show NODE`. Each protocol may contribute lines."""
     return [claim for explainer in trace.protocols.explainers for claim in explainer.describe_status(trace, node, step)]

@@ -271,14 +271,14 @@ class ProcessStateChanged(Claim, frozen=True):
 
 
 class InvariantViolated(Claim, frozen=True):
-    """A checker reported a violation."""
+    """A checker reported a violation. `evidence` is its one-line summary."""
 
     invariant: str
     evidence: str
 
 
-class Witnessed(Claim, frozen=True):
-    """A piece of evidence (`observation`) that a checker cited for a violation. `node` is "" if it names no node."""
+class ProofItem(Claim, frozen=True, tag="witnessed"):
+    """One item of a checker's proof of a violation, as the text `observation`. `node` is "" if it names no node."""
 
     node: NodeId
     observation: str

@@ -2,7 +2,9 @@
 
 A run is a sequence of numbered steps, and the debugger is always at one of them. For example, `to role leader` moves to
 the next match of the search pattern `role leader`, and `why` then lists its causes. In commands, `877` is step 877 and
-`m906` is the message with id 906.
+`m906` is the message with id 906. A simulated run computes further steps whenever a command needs them.
+
+A `Claim` is one line of an explanation, stored as data. A `Reason` is a claim together with its rendered text.
 
 Subclasses add the commands that change a run, for example by forking a simulated run into alternative branches.
 """
@@ -17,7 +19,7 @@ import msgspec
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
-from cluster.causes.claims import Claim, Witnessed
+from cluster.causes.claims import Claim, ProofItem
 from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
@@ -63,9 +65,9 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         step, at_us, branch: The debugger's position after the command.
         text: The output lines.
-        reasons: The lines that explain something, each with its step and its content as data (a `Claim`).
+        reasons: The explanations in `text`, as data.
         matches: The search results in `text`, as data.
-        first_ui_line: The index of the first line that the UI displays. Its diagram already shows the earlier ones.
+        first_ui_line: The UI displays `text` from this index on, because its sequence diagram shows the earlier lines.
     """
 
     step: int
@@ -147,10 +149,10 @@ class ReadOnlyDebugger(Generic[RunT]):
             if name not in (*ROLES, *members):
                 raise UsageError(f"unknown node {name} (choose from {', '.join(members)})")
 
-    def _build_result(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Match] = ()) -> CommandResult:
+    def _build_result(self, *text: str, reasons: Iterable[Reason] = (), matches: Iterable[Match] = ()) -> CommandResult:
         at_us = self.run.at_us(self.step)
         return CommandResult(
-            step=self.step, at_us=at_us, branch=self.run.name, text=text, reasons=tuple(reasons), matches=tuple(hits)
+            step=self.step, at_us=at_us, branch=self.run.name, text=text, reasons=tuple(reasons), matches=tuple(matches)
         )
 
     def _go_to_step(self, step: int, description: str = "") -> CommandResult:
@@ -197,18 +199,19 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._go_to_step(step)
 
     def _go_to_next_match(self, pattern: Pattern) -> CommandResult:
-        hit = next((hit for hit in self.run.find_matches(pattern, self.step) if hit.stop_step > self.step), None)
-        if hit is None:
+        matches = self.run.find_matches(pattern, self.step)
+        match = next((match for match in matches if match.stop_step > self.step), None)
+        if match is None:
             raise NotReached(self._not_found_text(pattern))
-        answer = self._go_to_match(hit)
+        answer = self._go_to_match(match)
         self._current_pattern = pattern
         return answer
 
-    def _go_to_match(self, hit: Match) -> CommandResult:
+    def _go_to_match(self, match: Match) -> CommandResult:
         answer = self._go_to_step(
-            hit.stop_step, hit.text if hit.stop_step == hit.step else f"before step {hit.step}: {hit.text}"
+            match.stop_step, match.text if match.stop_step == match.step else f"before step {match.step}: {match.text}"
         )
-        self._current_match = hit
+        self._current_match = match
         return answer
 
     def go_to_violation(self) -> CommandResult:
@@ -261,15 +264,15 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _find(self, command: debug_commands.Find) -> CommandResult:
         """List the matches from the current step to the end of the run."""
-        hits = list(self.run.find_matches(command.pattern, self.step))
-        if not hits:
+        matches = list(self.run.find_matches(command.pattern, self.step))
+        if not matches:
             return self._build_result(self._not_found_text(command.pattern))
-        matches = [
-            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}"
-            for hit in hits[:LISTED_MATCHES_MAX]
+        lines = [
+            f"step {match.step}, {format_seconds(self.run.at_us(match.step))}: {match.text}"
+            for match in matches[:LISTED_MATCHES_MAX]
         ]
-        more = [f"and {len(hits) - LISTED_MATCHES_MAX:,} more"] if len(hits) > LISTED_MATCHES_MAX else []
-        return self._build_result(*matches, *more, hits=hits[:LISTED_MATCHES_MAX])
+        more = [f"and {len(matches) - LISTED_MATCHES_MAX:,} more"] if len(matches) > LISTED_MATCHES_MAX else []
+        return self._build_result(*lines, *more, matches=matches[:LISTED_MATCHES_MAX])
 
     def _why(self, command: debug_commands.Why) -> CommandResult:
         reasons = render_reasons(self.explain(command))
@@ -279,7 +282,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._build_result(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
-        """Return the content of each line of a `why` answer, or [] if the run lacks what `command` asks about."""
+        """Return the claims that answer a `why` command, or [] if the run lacks what the command asks about."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()
@@ -317,12 +320,13 @@ class ReadOnlyDebugger(Generic[RunT]):
         proof = self._build_proof(first) if violation.check_name == first.check_name else []
         return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, proof)
 
-    def _build_proof(self, violation: ReportedViolation) -> list[Witnessed]:
-        """Convert the checker's observations to claims or, if it cites none, its witness lines."""
+    def _build_proof(self, violation: ReportedViolation) -> list[ProofItem]:
+        """Return one claim for each item of the checker's proof of a violation."""
         observations = [
-            Witnessed(self._step_of_observation(cited), cited.node, cited.text) for cited in violation.observations
+            ProofItem(self._step_of_observation(cited), cited.node, cited.text) for cited in violation.observations
         ]
-        return observations or [Witnessed(self.step, "", line) for line in violation.witness]
+        # A checker that cites no observations gives its proof as plain lines of text.
+        return observations or [ProofItem(self.step, "", line) for line in violation.witness]
 
     def _step_of_observation(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)
@@ -356,8 +360,8 @@ class ReadOnlyDebugger(Generic[RunT]):
             suggestion = explainer.suggest_step(trace, pattern, self.run.nodes, self.step, self._extend_trace)
             if suggestion is not None:
                 return f". Try 'to {suggestion.step}': {suggestion.description}"
-        hit = next(self.run.find_matches(pattern, self.step), None)
-        return ", or later" if hit is None else f". Try 'to {hit.step}': {hit.text}"
+        match = next(self.run.find_matches(pattern, self.step), None)
+        return ", or later" if match is None else f". Try 'to {match.step}': {match.text}"
 
     def _extend_trace(self) -> bool:
         """Simulate a batch of further steps. Return False if the run ends first."""
@@ -380,14 +384,14 @@ class ReadOnlyDebugger(Generic[RunT]):
         value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
         return f"{node}  {field} {value}"
 
-    def _show_listing(self, nodes: Sequence[NodeId], part: str) -> CommandResult:
+    def _show_listing(self, nodes: Sequence[NodeId], name: str) -> CommandResult:
         """Execute a command such as `show n1 log`, where "log" is the name of the listing."""
         trace = self.run.trace
         lines: list[str] = []
         reasons: list[Reason] = []
         for node in nodes:
-            listing = trace.protocols.explainer_by_listing[part].build_listing(trace, node, part, self.step)
-            lines += [f"{node} {part}", *listing.lines]
+            listing = trace.protocols.explainer_by_listing[name].build_listing(trace, node, name, self.step)
+            lines += [f"{node} {name}", *listing.lines]
             reasons += render_reasons(listing.claims)
         return self._build_result(*lines, reasons=reasons)
 

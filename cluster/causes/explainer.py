@@ -1,10 +1,11 @@
 """`Explainer`: the interface through which a protocol, such as Raft or gossip, plugs into the debugger.
 
-For example, Raft's explainer lets the user search for `role leader` and ask `why commit 21`. Each line of the answer
-is a `Claim`, such as "n2 votes for n1".
+The debugger reads a trace of numbered steps. For example, Raft's explainer lets the user search the trace for
+`role leader` and ask `why commit 21`.
 
-The debugger reads a trace of numbered steps. At most steps, one node handles one input, such as a message or a timer.
-That is recorded as a `Turn`.
+- A `Turn` is one node's handling of one input, such as a message or a timer. Most steps have one.
+- A `Pattern` is a parsed search, such as `role leader` or `commit 21`.
+- A `Claim` is one line of an answer, such as "n2 votes for n1".
 
 To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
 explainer in the trace's `ProtocolSet`.
@@ -81,9 +82,13 @@ class Explainer:
     Attributes:
         message_fields: The parts of a message's payload that a search can compare, as in `with term > 1`.
         events: The events that the user can search for.
-        state_fields: The node's state variables that the trace records, such as "role", with their initial values.
+        state_fields: The node's state variables that the trace records, with their initial values. The debugger
+            itself reads three of them, if present:
+            - "role": A node leads if the value is "leader". A search for a node name, as in `to n1`, finds its changes.
+            - "term": If several nodes lead, commands treat the one with the highest term as the leader.
+            - "leader": The leader that the node follows. A search for a node name finds its changes too.
         notable_fields: The state fields that are so important that the diagram draws every message that changes one.
-        durable_fields: The state fields that survive a restart.
+        durable_fields: The state fields that survive a restart. A non-initial value at startup shows an earlier run.
         listing_names: The listings that `build_listing` offers, such as "log" for `show n1 log`.
         invariants: The invariants that `explain_violation` handles.
         indexes: The `TraceIndex` classes that the trace keeps up to date for this protocol.
@@ -92,11 +97,8 @@ class Explainer:
     message_kinds: ClassVar[Sequence[MessageKind]] = ()
     message_fields: ClassVar[Sequence[str]] = ()
     events: ClassVar[Sequence[EventType]] = ()
-    # Three field names have a special meaning. The fields "role" and "term" determine which nodes the words `leader`
-    # and `followers` select. A pattern that is only a node name matches any change of the fields "role" and "leader".
     state_fields: ClassVar[Mapping[str, Value]] = {}
     notable_fields: ClassVar[Sequence[str]] = ()
-    # If a process starts with a non-initial value in one of these, the node must have run before.
     durable_fields: ClassVar[Sequence[str]] = ()
     listing_names: ClassVar[Sequence[str]] = ()
     invariants: ClassVar[Sequence[str]] = ()
@@ -134,7 +136,7 @@ class Explainer:
         return None
 
     def find_deferred_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
-        """Find the ids of the messages that `turn` decided to send, but that were sent in later turns."""
+        """Return the ids of the messages that `turn` caused the node to send in later turns."""
         return ()
 
     def explain_pattern(
@@ -146,7 +148,7 @@ class Explainer:
     def suggest_step(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int, extend_trace: Callable[[], bool]
     ) -> SuggestedStep | None:
-        """Suggest a later step for a `why` that has no answer at `step`. The default is the next match of `pattern`.
+        """Suggest a later step to go to when `why PATTERN` finds nothing up to `step`. The default is the next match.
 
         For `why commit 21`, Raft suggests the step that appends entry 21. To look further ahead, call `extend_trace`,
         which adds steps to `trace` and returns False once the run has ended.

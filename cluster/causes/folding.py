@@ -1,6 +1,9 @@
-"""Shortens the sequence diagram by collapsing consecutive unimportant rows into one summary row, a *fold*.
+"""Shortens the debugger's sequence diagram by replacing consecutive rows with one summary row, a *fold*.
 
-For example, 40 heartbeats between two elections become one row that shows only their count.
+For example, 40 heartbeats between two elections become one row that shows only their count. Only rows that are marked
+as collapsible are folded. They are of two kinds:
+- *Foreground* rows, such as Raft heartbeats, are drawn individually if there are too few for a fold.
+- *Background* rows, such as gossip, are never drawn individually. They wait for the next fold.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from copy import copy
 from cluster.causes.diagram_rows import FOLD, LOSS, ROW_SPAN_MAX_US, DiagramRow
 from cluster.core.types import Micros
 
-FOLD_MESSAGES_MIN = 3  # the minimum number of messages in a fold, not counting background messages
+FOLD_MESSAGES_MIN = 3  # the minimum number of foreground messages for a fold
 
 
 def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) -> list[DiagramRow]:
@@ -32,7 +35,7 @@ def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) ->
 
 
 class FoldBuilder:
-    """Receives rows in order, and replaces each run of collapsible rows with a fold."""
+    """Receives rows in order, and replaces consecutive collapsible rows with a fold."""
 
     def __init__(self) -> None:
         self._output: list[DiagramRow] = []
@@ -44,7 +47,7 @@ class FoldBuilder:
         if row.is_collapsible:
             self._pending.add(row)
             return
-        self._flush(may_fold_background_alone=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
+        self._flush(may_fold_background_only=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
         self._output.append(row)
         self._previous_row_us = row.at_us
 
@@ -56,18 +59,22 @@ class FoldBuilder:
         folds._previous_row_us = self._previous_row_us
         for row in last_rows:
             folds.add(row)
-        folds._flush(may_fold_background_alone=True)
+        folds._flush(may_fold_background_only=True)
         if folds._pending.rows:  # background rows that accompanied too few other messages for a fold
             folds._previous_row_us = folds._output[-1].at_us
-            folds._flush(may_fold_background_alone=True)
+            folds._flush(may_fold_background_only=True)
         return tuple(folds._output)
 
-    def _flush(self, *, may_fold_background_alone: bool) -> None:
-        """Output the pending rows as one fold or, if they have too few messages for a fold, individually."""
+    def _flush(self, *, may_fold_background_only: bool) -> None:
+        """Output the pending rows as one fold or, if there are too few, output only the foreground rows.
+
+        `may_fold_background_only` permits a fold without foreground rows. It is true after a quiet period, and at the
+        end of the diagram.
+        """
         pending = self._pending
         is_all_background = bool(pending.rows) and not pending.foreground_rows
-        if pending.foreground_count >= FOLD_MESSAGES_MIN or (may_fold_background_alone and is_all_background):
-            self._output.append(pending.to_row(not_before_us=self._previous_row_us))
+        if pending.foreground_count >= FOLD_MESSAGES_MIN or (may_fold_background_only and is_all_background):
+            self._output.append(pending.to_row(previous_row_us=self._previous_row_us))
             self._pending = _PendingFold()
         elif pending.foreground_rows:
             self._output += pending.foreground_rows
@@ -79,7 +86,7 @@ class FoldBuilder:
 
 
 class _PendingFold:
-    """The collapsible rows that are not output yet, with running totals. "Foreground" excludes background rows."""
+    """The collapsible rows that are not output yet, with running totals."""
 
     def __init__(self) -> None:
         self.rows: list[DiagramRow] = []
@@ -106,14 +113,15 @@ class _PendingFold:
         pending._count_by_kind = self._count_by_kind.copy()
         return pending
 
-    def to_row(self, not_before_us: Micros) -> DiagramRow:
-        """Build the fold. Its steps and time are those of the foreground rows, if there are any."""
+    def to_row(self, previous_row_us: Micros) -> DiagramRow:
+        """Build the fold. Its time is at least `previous_row_us`, so that row times never decrease."""
+        # The fold's steps and time are those of the foreground rows, if there are any.
         first = (self.foreground_rows or self.rows)[0]
         return DiagramRow(
             FOLD,
             first.step,
             self._foreground_last_step or max([row.last_step for row in self.rows]),
-            max(first.at_us, not_before_us),  # row times must not decrease
+            max(first.at_us, previous_row_us),
             folded_rows=tuple(self.rows),
             count_by_kind=tuple([(kind, count) for kind, count in self._count_by_kind.items() if count]),
             lost_count=self._lost_count,

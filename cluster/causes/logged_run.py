@@ -1,7 +1,6 @@
-"""`LoggedRun`: the base class of the runs that the debugger can read but not advance: live labs and recordings.
+"""`LoggedRun`: the base class through which the debugger reads a live lab or a recording.
 
-The run's *trace* is its ordered list of events, numbered as *steps*. The debugger can fork a simulated run into
-*branches*, and names the original branch "a". A lab cannot be forked, so its only branch is "a", which has no parent.
+Such a run has only the events that were logged so far. They form its *trace*, in which they are numbered as *steps*.
 """
 
 from __future__ import annotations
@@ -16,8 +15,13 @@ from cluster.core.types import Micros
 
 
 class LoggedRun(ABC):
-    """Implements the queries of `DebuggableRun` from a trace and the times of its steps."""
+    """Implements the debugger's `DebuggableRun` interface from a trace and the times of its steps.
 
+    The interface also serves simulated runs, which compute steps on demand and can be forked. The members for that
+    purpose are constants or no-ops here.
+    """
+
+    # An unforked run is the branch named "a". It has no parent, and no command created it.
     name = "a"
     parent = ""
     branch_command = ""
@@ -46,11 +50,11 @@ class LoggedRun(ABC):
         return self.step_times.step_at(at_us)
 
     def advance_to(self, step: int) -> bool:
-        """Return whether the trace has `step`. A query never advances the lab."""
+        """Return whether the trace already has `step`. There is nothing to simulate."""
         return step <= self.steps_available
 
     def finish(self) -> None:  # noqa: B027 - not abstract: no subclass has anything to do
-        """Do nothing, because only a simulation can be run to its end."""
+        """Do nothing, because there is nothing to simulate."""
 
     def find_message(self, message_id: int) -> TracedMessage | None:
         """Return the message with the id `message_id`, or None if the trace has none."""

@@ -82,8 +82,8 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
 
-    In a trace of user-supplied nodes (an *observed* trace), a pattern that starts with neither a node nor an event is
-    parsed by `_read_observed_message`. It can also contain text to find in a message's body.
+    In a trace of user-supplied nodes, a pattern that starts with neither a node nor an event is
+    parsed by `_read_user_message`. It can also contain text to find in a message's body.
     """
     start = line.column - 1
     if (
@@ -92,7 +92,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
         and not is_node(line.next_word)
         and not _is_event(line.next_word, protocols)
     ):
-        return replace(_read_observed_message(line, protocols), text=_pattern_text(line, start))
+        return replace(_read_user_message(line, protocols), text=_pattern_text(line, start))
     node = line.take("") if is_node(line.next_word) else None
     pattern = _read_event(line, protocols, () if node is None else (node.key,))
     if pattern is not None:
@@ -126,7 +126,7 @@ def _is_event(word: str, protocols: ProtocolSet) -> bool:
     return word in (*event_names(protocols), *aliases) and word not in protocols.message_kinds
 
 
-def _read_observed_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
+def _read_user_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """Parse `[TYPE] [TEXT…] [from NAMES] [to NAMES] [lost] [with FIELD > 1]`, in any order.
 
     `containing TEXT` marks a word as text even if it is a keyword or a message type.

@@ -158,13 +158,13 @@ def find_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator
                 yield _build_turn_match(trace, turn, pattern, stop_before=is_input)
 
 
-def find_matching_turn(trace: RunTrace, pattern: Pattern, hit: Match) -> Turn | None:
+def find_matching_turn(trace: RunTrace, pattern: Pattern, match: Match) -> Turn | None:
     """Return the turn in which a match occurred, or None for a fault or a process change."""
-    if hit.message_id:
-        return trace.handling_turn(hit.message_id)
+    if match.message_id:
+        return trace.handling_turn(match.message_id)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
-    return next(turn for turn in reversed(trace.turns_at(hit.step)) if _matches_turn(trace, turn, pattern))
+    return next(turn for turn in reversed(trace.turns_at(match.step)) if _matches_turn(trace, turn, pattern))
 
 
 def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:

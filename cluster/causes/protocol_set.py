@@ -1,6 +1,7 @@
-"""`ProtocolSet`: combines the explainers of a run's protocols, such as Raft and gossip, into one.
+"""`ProtocolSet`: gives the debugger one interface to all protocols of a run, such as Raft and gossip.
 
-Attributes and methods that are named like those of `Explainer` merge the results of all explainers.
+Each protocol supplies an `Explainer`, a plug-in that declares its messages and state and explains its behaviour. A
+`Turn` is one node's handling of one input, and a `Claim` is one line of the debugger's output.
 """
 
 from __future__ import annotations
@@ -19,12 +20,16 @@ if TYPE_CHECKING:
 
 
 class ProtocolSet:
-    """The explainers of all protocols in a run. If several can answer a question, the first one is used.
+    """The explainers of a run, in order of priority.
+
+    Declarations such as `message_kinds` and `state_fields` are the union of those of all explainers.
 
     Attributes:
         has_user_nodes: Whether the nodes are user-supplied programs, with arbitrary JSON messages and unknown state.
-        causal_chain_turns_max: How many turns (inputs that nodes handled) `why` follows backwards, or 0 for no limit.
-        explainer_by_listing: The explainer that offers each listing, such as "log" for `show n1 log`.
+        causal_chain_turns_max: How many turns the `why` command follows backwards, or 0 for no limit.
+        explainer_by_listing: For each NAME in the command `show NODE NAME`, such as "log", the explainer that answers.
+        background_kinds: The message kinds, such as gossip, that exports and lists of sent messages omit.
+        counted_kinds: The message kinds that a Mermaid export reduces to a count.
     """
 
     has_user_nodes = False
@@ -37,21 +42,21 @@ class ProtocolSet:
         self.state_fields = {field: initial for each in explainers for field, initial in each.state_fields.items()}
         self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
         self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
-        self.explainer_by_listing = {part: each for each in explainers for part in each.listing_names}
+        self.explainer_by_listing = {name: each for each in explainers for name in each.listing_names}
         self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
         self.counted_kinds = self._kinds_with(Prominence.COUNTED) | self.background_kinds
-        self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
+        self._explainer_by_kind = {kind.name: each for each in explainers for kind in each.message_kinds}
 
     def _kinds_with(self, prominence: Prominence) -> frozenset[str]:
         return frozenset([name for name, kind in self.message_kinds.items() if kind.prominence is prominence])
 
-    def add_kind(self, kind: MessageKind, owner: Explainer) -> None:
+    def add_kind(self, kind: MessageKind, explainer: Explainer) -> None:
         """Add a kind of message that was discovered while tracing."""
         self.message_kinds[kind.name] = kind
-        self._owners[kind.name] = owner
+        self._explainer_by_kind[kind.name] = explainer
 
     def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
-        """Return whether the diagram may collapse a message. `lost` is the record of its loss, if it was lost."""
+        """Check whether the sequence diagram may hide a message in a summary row. `lost` is its loss, if any."""
         return self.message_kinds[sent.kind].prominence is not Prominence.DRAWN
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:
@@ -59,17 +64,22 @@ class ProtocolSet:
         return next((each for each in self.explainers if invariant in each.invariants), self.explainers[0])
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
-        return self._owners[summary.kind].summarize(summary, payload)
+        """Add the payload's important values to `summary`, using the explainer of the message's kind."""
+        return self._explainer_by_kind[summary.kind].summarize(summary, payload)
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
-        return self._owners[sent.kind].grouping_key(sent)
+        """Return the key by which the diagram groups similar messages, using the explainer of the message's kind."""
+        return self._explainer_by_kind[sent.kind].grouping_key(sent)
 
     def describe_events(self, turn: Turn) -> list[Claim]:
+        """List the notable events of a turn, such as a new suspicion, from all explainers."""
         return [claim for each in self.explainers for claim in each.describe_events(turn)]
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """Return the causes of a turn from the first explainer that knows any, or None."""
         answers = (each.explain_turn(trace, turn) for each in self.explainers)
         return next((causes for causes in answers if causes is not None), None)
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> tuple[TraceReport, ...]:
+        """Return a node's state at `step` as trace records, from all explainers."""
         return tuple([report for each in self.explainers for report in each.snapshot_state(trace, node, step)])

@@ -261,7 +261,7 @@ def _render_invariant_violated(claim: claims.InvariantViolated) -> str:
 
 
 @render.register
-def _render_witnessed(claim: claims.Witnessed) -> str:
+def _render_proof_item(claim: claims.ProofItem) -> str:
     return f"{claim.node}  {claim.observation}" if claim.node else claim.observation
 
 

@@ -116,8 +116,8 @@ class RunTrace:
         """Record that a gap ends at a snapshot turn, if earlier turns of the node are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
-        # Turns can be missing although no gap is open: before any RECORD turn, and before a first turn that has durable
-        # state from an earlier process.
+        # Turns can be missing although no gap is open: before any TRACE_STARTED turn, and before a first turn that
+        # has durable state from an earlier process.
         if turn.input_kind == TRACE_STARTED or (is_first and any(map(turn.change, self.protocols.durable_fields))):
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
         self._began_mid_run |= is_first and turn.input_kind == TRACE_STARTED

@@ -1,7 +1,7 @@
 """Lists the invariant violations in a run's trace, and explains one of them for the debugger's `why violation`.
 
-A checker reports a violation with a one-line summary. It may add a proof, such as "n1 became leader in term 3" and
-"n2 became leader in term 3".
+A checker reports a violation with a one-line summary. It may add a *proof*: a list of items such as "n1 became leader
+in term 3" and "n2 became leader in term 3". A `Claim` is one line of the debugger's answer.
 """
 
 from __future__ import annotations
@@ -34,9 +34,12 @@ class CitedObservation(Protocol):
 
 
 class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation in a lab, which the debugger reads as `DebuggableRun.violation`.
+    """A violation in a live or recorded lab, in the form that the debugger's `ReportedViolation` interface requires.
 
-    A lab's check event carries only the summary (`evidence`), so the two fields for a proof are empty.
+    Attributes:
+        evidence: The checker's one-line summary.
+        witness: The proof as lines of text. Always empty, because a lab's events carry no proof.
+        observations: The proof as data. Always empty too.
     """
 
     check_name: str
@@ -57,23 +60,26 @@ def explain_violation(
     step: int,
     nodes: Sequence[NodeId],
     injected_bugs: Sequence[str],
-    proof_claims: Sequence[claims.Witnessed] = (),
+    proof: Sequence[claims.ProofItem] = (),
 ) -> list[Claim]:
-    """Return the lines of the answer for a violation that a checker reported at `step`.
+    """Explain a violation that a checker reported at `step`.
 
-    They are, in order: the checker's summary, `proof_claims`, the causes according to the protocol that owns the
-    invariant and, if there is no proof, the run's injected bugs.
+    The answer lists, in order:
+    - The checker's summary.
+    - The items of `proof`.
+    - The causes, as found by the protocol that defines the invariant.
+    - The run's injected bugs, if there is no proof.
     """
     explainer = trace.protocols.explainer_of_invariant(violation.check_name)
-    cited_nodes = [node for node in nodes if any(claim.node == node for claim in proof_claims)]
+    cited_nodes = [node for node in nodes if any(claim.node == node for claim in proof)]
     query = ViolationQuery(
-        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if proof_claims else None
+        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if proof else None
     )
     causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
     return [
         claims.InvariantViolated(step, violation.check_name, violation.evidence),
-        *proof_claims,
+        *proof,
         *(explain_step(trace, step) if causes is None else causes),
-        *(() if proof_claims else bugs),
+        *(() if proof else bugs),
     ]

@@ -52,10 +52,10 @@ def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[Node
 
 def _find_causes_of_newest_match(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     newest: Match | None = None
-    for hit in find_matches(trace, pattern, 0):
-        if hit.step > step:
+    for match in find_matches(trace, pattern, 0):
+        if match.step > step:
             break
-        newest = hit
+        newest = match
     if newest is None:
         return []
     if newest.message_id and trace.handling_turn(newest.message_id) is None:  # it was lost
@@ -66,6 +66,6 @@ def _find_causes_of_newest_match(trace: RunTrace, pattern: Pattern, step: int) -
     return explain_turn(trace, turn)
 
 
-def explain_match(trace: RunTrace, hit: Match) -> list[Claim]:
+def explain_match(trace: RunTrace, match: Match) -> list[Claim]:
     """Explain a match that the caller has already found."""
-    return explain_message(trace, hit.message_id) if hit.message_id else explain_step(trace, hit.step)
+    return explain_message(trace, match.message_id) if match.message_id else explain_step(trace, match.step)

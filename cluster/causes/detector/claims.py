@@ -16,11 +16,14 @@ from cluster.core.types import Micros, NodeId
 
 
 class _PairClaim(Claim, frozen=True):
+    """A claim about one observer (`node`) and one subject."""
+
     node: NodeId
     subject: NodeId
 
     @property
     def subject_node(self) -> NodeId:
+        """The node that a search such as `n3 suspected` compares with n3."""
         return self.subject
 
 
@@ -43,7 +46,7 @@ class PhiReading(_PairClaim, frozen=True):
         detector: The name of the algorithm that computed φ.
         phi: None before the first heartbeat.
         limit_us: The silence at which φ reaches `threshold`.
-        suspended_us: The remaining time in which the observer starts no suspicion, because it was paused itself.
+        holdoff_remaining_us: How much longer the observer starts no suspicion, because its own process was paused.
         grace_us: The remaining time of the startup grace period.
     """
 
@@ -53,7 +56,7 @@ class PhiReading(_PairClaim, frozen=True):
     threshold: float
     silence_us: Micros
     limit_us: Micros
-    suspended_us: Micros
+    holdoff_remaining_us: Micros = msgspec.field(name="suspended_us")
     grace_us: Micros
 
 
@@ -73,7 +76,7 @@ class ArrivalStatistics(_PairClaim, frozen=True):
 
 
 class StaleHeartbeatCounted(_PairClaim, frozen=True):
-    """The detector ended the silence on a message from `sender`, although it had no new heartbeat of `subject`."""
+    """The detector wrongly counted a message from `sender` as a heartbeat of `subject`: it carried no new one."""
 
     sender: NodeId
     message_id: int = msgspec.field(name="message")

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from cluster.causes.claims import Claim
 from cluster.causes.detector.claims import Suspects
 from cluster.causes.detector.rendering import format_phi_table
-from cluster.causes.detector.state import detector_at, snapshot_claims
+from cluster.causes.detector.state import describe_snapshot, detector_at
 from cluster.causes.detector.suspicions import (
     describe_suspicion_changes,
     explain_all_observers,
@@ -152,7 +152,9 @@ class DetectorExplainer(Explainer):
             return build_no_state_listing(trace, node, step)
         if not view.subjects:
             return StateListing([f"{node} monitors no other node"])
-        rows = [snapshot_claims(view.step, node, view.subjects[subject]) for subject in sorted_by_number(view.subjects)]
+        rows = [
+            describe_snapshot(view.step, node, view.subjects[subject]) for subject in sorted_by_number(view.subjects)
+        ]
         return StateListing(format_phi_table(rows), [claim for row in rows for claim in row])
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:

@@ -43,10 +43,10 @@ def _render_phi_reading(claim: claims.PhiReading) -> str:
     text = f"{claim.node} does not suspect {claim.subject}: {level}"
     if claim.grace_us:
         return f"{text}; the startup grace period lasts another {format_duration(claim.grace_us)}"
-    if claim.suspended_us:
+    if claim.holdoff_remaining_us:
         return (
             f"{text}; {claim.node} was paused, "
-            f"so it suspends detection for another {format_duration(claim.suspended_us)}"
+            f"so it suspends detection for another {format_duration(claim.holdoff_remaining_us)}"
         )
     return text
 

@@ -1,8 +1,7 @@
-"""Reconstructs the state of a node's failure detector at any step of a trace, for `why` and `show`.
+"""Reconstructs the state of a node's failure detector at any step of a traced run, for the debugger.
 
-A trace is a sequence of numbered *steps*, in which each node's detector records *updates* of its state. A *subject* is
-a node that the detector monitors, and a *snapshot* is the detector's state for one subject. An update holds the
-snapshots of some or all subjects. To *convict* a subject means the same as to suspect it.
+The detector monitors other nodes, its *subjects*, and records a `SubjectSnapshot` for some or all of them whenever it
+is updated. Its state at a step is the newest snapshot of each subject, advanced to the time of the last update.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ class DetectorView(msgspec.Struct, frozen=True):
     subjects: dict[NodeId, SubjectSnapshot]
 
     def suspects(self, subject: NodeId) -> bool:
-        return subject in self.subjects and is_convicted(self.subjects[subject])
+        return subject in self.subjects and is_suspected(self.subjects[subject])
 
 
 def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None:
@@ -47,8 +46,8 @@ def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None
     return DetectorView(node, last_turn.step, last.now_us, subjects)
 
 
-def is_convicted(snapshot: SubjectSnapshot) -> bool:
-    """Check whether the subject is suspected."""
+def is_suspected(snapshot: SubjectSnapshot) -> bool:
+    """Check whether the detector suspects that the subject is down."""
     # A snapshot has a result for each algorithm (the φ detectors and the fixed timeout). Only the one in effect counts.
     return snapshot.convicted[DETECTORS.index(snapshot.decider)]
 
@@ -75,19 +74,19 @@ def _advance_snapshot(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectS
     )
 
 
-def snapshot_claims(step: int, node: NodeId, snapshot: SubjectSnapshot) -> tuple[PhiReading, ArrivalStatistics]:
-    """Describe what the detector of `node` knows about one subject."""
+def describe_snapshot(step: int, node: NodeId, snapshot: SubjectSnapshot) -> tuple[PhiReading, ArrivalStatistics]:
+    """Return the debugger's two lines about a subject: its suspicion level (φ) and its heartbeat statistics."""
     reading = PhiReading(
         step,
         node,
         snapshot.subject,
-        is_suspected=is_convicted(snapshot),
+        is_suspected=is_suspected(snapshot),
         detector=snapshot.decider,
         phi=None if snapshot.phi_tenths < 0 else snapshot.phi_tenths / 10,
         threshold=snapshot.threshold,
         silence_us=snapshot.silence_us,
         limit_us=snapshot.silence_limits_us[DETECTORS.index(snapshot.decider)],
-        suspended_us=snapshot.suspended_us,
+        holdoff_remaining_us=snapshot.suspended_us,
         grace_us=snapshot.grace_us,
     )
     window = (snapshot.samples, snapshot.mean_us, snapshot.std_us, snapshot.effective_std_us)

@@ -19,7 +19,7 @@ import msgspec
 from cluster.causes.claim_builders import build_turn_or_gap_claim
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
-from cluster.causes.detector.state import detector_at, snapshot_claims
+from cluster.causes.detector.state import describe_snapshot, detector_at
 from cluster.causes.gossip.claims import HeartbeatProduced
 from cluster.causes.gossip.heartbeats import (
     explain_missing_heartbeat,
@@ -128,7 +128,7 @@ def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: 
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
         return -1
-    reading, _ = snapshot_claims(step, observer, view.subjects[subject])
+    reading, _ = describe_snapshot(step, observer, view.subjects[subject])
     return reading.silence_us / max(1, reading.limit_us)
 
 
@@ -144,7 +144,7 @@ def explain_one_observer(
     if view is None or subject not in view.subjects:
         past = [] if suspicion is None else _explain_past_suspicion(trace, suspicion, subject, step)
         return [*_explain_unknown_observer(trace, observer, step), *past]
-    reading, _ = snapshot_claims(view.step, observer, view.subjects[subject])
+    reading, _ = describe_snapshot(view.step, observer, view.subjects[subject])
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
         return [*_move_faults_first(explain_suspicion_start(trace, suspicion.started, subject)), *hidden]
@@ -161,7 +161,7 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
         return _explain_unknown_observer(trace, observer, step)
     last_turn = next(trace.turns_back_from(observer, view.step))
     return [
-        *snapshot_claims(view.step, observer, view.subjects[subject]),
+        *describe_snapshot(view.step, observer, view.subjects[subject]),
         *_explain_silence(trace, last_turn, subject, step),
         *gap_claims(trace, (observer,), 0, step),  # a gap may hide a suspicion
     ]
@@ -197,7 +197,10 @@ def explain_suspicion_start(trace: RunTrace, turn: Turn, subject: NodeId) -> lis
     """Explain the suspicion of `subject` that began in `turn`."""
     snapshots = [each for update in reports_of(turn, DetectorUpdate) for each in update.subjects]
     figures = [
-        claim for each in snapshots if each.subject == subject for claim in snapshot_claims(turn.step, turn.node, each)
+        claim
+        for each in snapshots
+        if each.subject == subject
+        for claim in describe_snapshot(turn.step, turn.node, each)
     ]
     return [*describe_suspicion_changes(turn, subject), *figures, *_explain_silence(trace, turn, subject, turn.step)]
 

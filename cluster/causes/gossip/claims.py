@@ -1,17 +1,11 @@
-"""The claims about gossip: heartbeats, keys and rumors.
+"""The statements (*claims*) that the debugger's `why` command can make about gossip.
 
-The debugger's `why` command explains an event with a list of *claims*. A claim is one statement, such as "n1 received a
-newer heartbeat of n2", that can be checked against the *trace*, the recording of the run.
+A claim is one line of output, such as "n1 received a newer heartbeat of n2", stored as data. Its inherited field `step`
+is the numbered event of the run that it refers to ("this step").
 
-Each node publishes a state: a heartbeat number and a set of keys. Its *generation* identifies one start of its process,
-a *version* orders the changes within a generation, and a *tombstone* is the record of a deleted key. A *rumor* is a
-text that is given to one node in order to watch it spread.
-
-Conventions:
-- Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step".
-- In a claim with both fields, `node` holds a copy of the state that `subject` publishes.
-- `message_id` is 0 if the trace does not record that the message was sent.
-- `selected_message_id` is the id of the message that the debugger selects for a claim.
+Each node publishes a heartbeat number and a set of keys, and other nodes hold copies of them. In a claim, `subject` is
+the publisher and `node` holds the copy. A `generation` identifies one start of the publisher's process, and a `version`
+orders the changes within a generation.
 """
 
 from __future__ import annotations
@@ -45,11 +39,12 @@ class GossipLost(Claim, frozen=True):
 
     @property
     def selected_message_id(self) -> int:
+        """The message that the sequence diagram highlights for this claim."""
         return self.losses.messages[0]
 
 
 class _Reception(Claim, frozen=True):
-    """A claim about a gossip message that `node` received from `sender`."""
+    """A claim about a message that `node` received from `sender`. `message_id` is 0 if its sending is not traced."""
 
     node: NodeId
     sender: NodeId
@@ -79,7 +74,7 @@ class HeartbeatReceived(_Reception, frozen=True):
     heartbeat: int
 
 
-class HeartbeatSpread(Claim, frozen=True):
+class HeartbeatSpread(Claim, frozen=True, tag="heartbeat_spread"):
     """Compares the newest heartbeat of `subject` that `node` has with those that other nodes have.
 
     Attributes:
@@ -100,8 +95,8 @@ class HeartbeatSpread(Claim, frozen=True):
 # ---- keys ------------------------------------------------------------------------------------------------------------
 
 
-class EndpointHeld(Claim, frozen=True, tag="endpoint_view"):
-    """What `node` knows about `subject`. `keys` lists (key, value), and `tombstones` the deleted keys."""
+class EndpointView(Claim, frozen=True):
+    """The copy of the subject's state at `node`. `keys` lists (key, value), and `tombstones` the deleted keys."""
 
     node: NodeId
     subject: NodeId
@@ -123,7 +118,7 @@ class KeyState(StrEnum):
     """The state of a key in one node's copy of a gossip state."""
 
     LIVE = "live"
-    TOMBSTONE = "tombstone"
+    TOMBSTONE = "tombstone"  # deleted, and the node still has a record of the deletion
     ABSENT = "absent"
 
 
@@ -149,18 +144,18 @@ class DeletionSkipped(_Reception, frozen=True):
     version: int
 
 
-# ---- rumors ----------------------------------------------------------------------------------------------------------
+# ---- rumours ---------------------------------------------------------------------------------------------------------
 
 
 class RumourStarted(Claim, frozen=True):
-    """`node` started a rumor."""
+    """`node` started a rumour: a text that is given to one node in order to watch it spread."""
 
     node: NodeId
     text: str
 
 
 class RumourLearned(Claim, frozen=True):
-    """`node` learned a rumor from `sender`."""
+    """`node` learned a rumour from `sender`. This describes a single step, as in the sequence diagram."""
 
     node: NodeId
     sender: NodeId
@@ -168,17 +163,17 @@ class RumourLearned(Claim, frozen=True):
 
 
 class RumourRelayed(_Reception, frozen=True):
-    """The message brought the rumor to `node`.
+    """One hop of the path by which a rumour travelled from its origin: the message brought it to `node`.
 
-    `waited_us` is the time since `sender` had learned the rumor, or None if the trace does not show that.
+    `waited_us` is the time since `sender` had learned the rumour, or None if the trace does not show that.
     """
 
     text: str
     waited_us: Micros | None
 
 
-class RumourSpread(Claim, frozen=True):
-    """Lists the nodes that a rumor has and has not reached. For the nodes in `unknown`, the trace is incomplete."""
+class RumourCoverage(Claim, frozen=True, tag="rumour_spread"):
+    """Lists the nodes that a rumour has and has not reached. For the nodes in `unknown`, the trace is incomplete."""
 
     origin: NodeId
     text: str
@@ -188,9 +183,9 @@ class RumourSpread(Claim, frozen=True):
 
 
 class RumourArrival(Claim, frozen=True):
-    """Reports when a rumor reached `node`, or that it has not arrived.
+    """Reports when a rumour reached `node`, or that it has not arrived.
 
-    If `has_arrived`, `delay_us` is the time that the rumor took to arrive. Otherwise, it is the time since the rumor
+    If `has_arrived`, `delay_us` is the time that the rumour took to arrive. Otherwise, it is the time since the rumour
     started.
     """
 

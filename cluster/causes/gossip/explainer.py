@@ -1,7 +1,7 @@
-"""Gossip support for the debugger: `why rumor`, `show n1 gossip` and the gossip invariants.
+"""The debugger's plug-in for gossip, which answers commands such as `why rumor` and `show n1 gossip`.
 
-The base class `Explainer` documents every attribute and method. A `Turn` is one node's handling of one input, and a
-`Claim` is one line of an answer.
+A *rumor* is a text that is given to one node in order to watch it spread. A `Turn` is one node's handling of one input,
+such as a gossip message. A `Claim` is one line of the debugger's output.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _parse_rumour_pattern(line: WordReader, pattern: Pattern) -> Pattern:
 class GossipExplainer(Explainer):
     """Explains how rumors and keys spread."""
 
-    message_kinds = (MessageKind(GOSSIP, Prominence.BACKGROUND),)
+    message_kinds = (MessageKind(GOSSIP, Prominence.BACKGROUND),)  # too frequent to draw individually
     events = (
         EventType(
             "rumor",
@@ -52,19 +52,22 @@ class GossipExplainer(Explainer):
             check_trace=check_gossip_is_traced,
         ),
     )
-    listing_names = ("gossip",)
+    listing_names = ("gossip",)  # as in `show n1 gossip`
     invariants = GOSSIP_INVARIANTS
 
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
+        """List the rumors that the node started or learned in a turn."""
         return rumour_claims(turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """If the node learned a rumor in a turn, trace the rumor back to its origin."""
         rumours = matching_rumours(turn, "")
         return Causes(explain_infection(trace, turn, rumours[-1])) if rumours else None
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
+        """Answer `why rumor`. Return None for any other search pattern."""
         if pattern.event != "rumor":
             return None
         return explain_rumour(
@@ -74,9 +77,11 @@ class GossipExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
+        """Explain the violation of a gossip invariant."""
         return explain_gossip_violation(trace, violation)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        """List what `node` knows about each node, for `show NODE gossip`."""
         check_gossip_is_traced(trace)
         endpoints = endpoints_at(trace, node, step)
         if not endpoints or trace.process_state(node, step) == "down":
@@ -86,5 +91,6 @@ class GossipExplainer(Explainer):
         return StateListing([f"{view.subject:<{width}}  {format_endpoint(view)}" for view in views], views)
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return a node's whole gossip state at `step` as a trace record, so that earlier steps can be discarded."""
         endpoints = endpoints_at(trace, node, step)
         return [GossipUpdate((), tuple(endpoints.values()), True)] if endpoints else []

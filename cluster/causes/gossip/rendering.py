@@ -63,7 +63,7 @@ def _render_heartbeat_received(claim: claims.HeartbeatReceived) -> str:
 
 
 @render.register
-def _render_heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
+def _render_heartbeat_comparison(claim: claims.HeartbeatSpread) -> str:
     subject = f"{claim.subject} is {'running' if claim.process_state == 'up' else claim.process_state}"
     generation, heartbeat = claim.newest
     if claim.known == claim.newest:
@@ -81,7 +81,7 @@ def _render_heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
     return f"{subject} and has reached {newest}, but {claim.node} has received {known}; {holders}"
 
 
-def format_endpoint(claim: claims.EndpointHeld) -> str:
+def format_endpoint(claim: claims.EndpointView) -> str:
     """Format a node's gossip state, such as `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
     keys = [f"{escape_controls(key)} = {value!r}" for key, value in claim.keys]
     keys += [f"{escape_controls(key)} deleted" for key in claim.tombstones]
@@ -90,7 +90,7 @@ def format_endpoint(claim: claims.EndpointHeld) -> str:
 
 
 @render.register
-def _render_endpoint_view(claim: claims.EndpointHeld) -> str:
+def _render_endpoint_view(claim: claims.EndpointView) -> str:
     whose = "own state" if claim.node == claim.subject else f"copy of {claim.subject}'s state"
     return f"{claim.node}'s {whose}: {format_endpoint(claim)}"
 
@@ -136,7 +136,7 @@ def _render_rumour_relayed(claim: claims.RumourRelayed) -> str:
 
 
 @render.register
-def _render_rumour_spread(claim: claims.RumourSpread) -> str:
+def _render_rumour_coverage(claim: claims.RumourCoverage) -> str:
     total = len(claim.reached) + len(claim.missing) + len(claim.unknown)
     missing = f"; it has not reached {format_nodes(claim.missing)}" if claim.missing else ""
     unknown = f"; unknown for {format_nodes(claim.unknown)}" if claim.unknown else ""

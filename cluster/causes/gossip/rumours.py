@@ -14,7 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
-from cluster.causes.gossip.claims import RumourArrival, RumourLearned, RumourRelayed, RumourSpread, RumourStarted
+from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourLearned, RumourRelayed, RumourStarted
 from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.updates import settings_change_claims
 from cluster.causes.silence import faults_on, gap_claims
@@ -94,7 +94,7 @@ def explain_rumour(
     unknown = [node for node in lacking if trace.find_gap(node, _earliest_relevant_step(rumour), step) is not None]
     missing = [node for node in lacking if node not in unknown]
     answer: list[Claim] = [
-        RumourSpread(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
+        RumourCoverage(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
     ]
     slowest, *others = [*missing, *sorted(reached, key=lambda node: -rumour.infections[node][0].step)]
     delayed = [node for node in others if node in missing or _was_targeted_by_fault(trace, rumour, node)]

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.gossip.claims import EndpointHeld
+from cluster.causes.gossip.claims import EndpointView
 from cluster.causes.gossip.updates import updates_since_snapshot
 from cluster.causes.trace import RunTrace
 from cluster.core.gossip.snapshot import EndpointSnapshot
@@ -29,10 +29,10 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
     }
 
 
-def build_endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointHeld:
+def build_endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
     """Describe an endpoint that `node` holds after `step`, as one line of the debugger's output."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
-    return EndpointHeld(
+    return EndpointView(
         step, node, endpoint.node, endpoint.generation, endpoint.heartbeat, endpoint.max_version, keys, tombstones
     )

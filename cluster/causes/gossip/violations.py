@@ -13,7 +13,7 @@ from itertools import pairwise
 
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import ViolationQuery
-from cluster.causes.gossip.claims import DeletionSkipped, EndpointHeld, GenerationStarted, KeyChanged, KeyState
+from cluster.causes.gossip.claims import DeletionSkipped, EndpointView, GenerationStarted, KeyChanged, KeyState
 from cluster.causes.gossip.heartbeats import explain_missing_heartbeat, new_heartbeat_in
 from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.state import build_endpoint_claim, endpoints_at
@@ -69,7 +69,7 @@ def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator
             yield from _describe_copy(trace, node, node, last.step)
     peers = [peer for peer in sorted_by_number(trace.nodes) if peer != node]
     copies = [
-        claim for peer in peers for claim in _describe_copy(trace, peer, node, step) if isinstance(claim, EndpointHeld)
+        claim for peer in peers for claim in _describe_copy(trace, peer, node, step) if isinstance(claim, EndpointView)
     ]
     if copies:
         yield max(copies, key=lambda copy: (copy.generation, copy.heartbeat))

@@ -204,7 +204,7 @@ class TraceMerger:
         )
         fields = self._fields.setdefault(node, FieldTracker())
         changed = fields.update(report.raft_state, report.node_time_us - now) if report.raft_state else ()
-        # Tracing begins or resumes at a RECORD turn, so the trace lacks the turn in which the membership changed.
+        # If tracing begins or resumes at this turn, the trace lacks the turn in which the membership changed.
         membership = self._find_leader_membership(node, report) if kind == TRACE_STARTED else None
         reports = report.events if membership is None else (membership, *report.events)
         self._on_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports))

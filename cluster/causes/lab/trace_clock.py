@@ -7,7 +7,7 @@ from cluster.core.types import Micros
 
 
 class TraceClock:
-    """Assigns numbers and trace times to the steps of a lab's trace, which begins at `began_host_us`."""
+    """Assigns numbers and trace times to the steps (events) of a lab's trace, which begins at `began_host_us`."""
 
     def __init__(self, began_host_us: Micros) -> None:
         self.step_times = StepTimes()

@@ -1,1 +1,1 @@
-"""The debugger for user-supplied nodes, whose trace is built from the messages that the router logged."""
+"""The debugger for user-supplied nodes (`faultline own`), whose trace is built from their observed messages."""

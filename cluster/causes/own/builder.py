@@ -1,8 +1,9 @@
-"""Builds the debugger's trace for user-supplied nodes, from lab events and the log of the router that relays messages.
+"""Builds the debugger's trace for user-supplied nodes.
+
+There are two sources: lab events, such as faults, and the message log of the router, which relays the nodes' messages.
 
 The trace is a sequence of numbered steps. A step at which a node or a client acts is a `Turn`. For example, a logged
-message from n1 to n2 becomes two turns: n1 sends it, and n2 receives it. The trace labels a message with a *kind*,
-which is normally the `type` in its body.
+message from n1 to n2 becomes two turns: n1 sends it, and n2 receives it.
 
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """
@@ -38,17 +39,17 @@ from cluster.text.plaintext import mask_controls
 
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
-# A turn that receives a message has the message's kind. These are the kinds of other turns.
+# Values of `Turn.input_kind`. A turn that receives a message uses the message's type instead.
 SEND_TURN_KIND: Final = "(send)"  # the turn sends messages
 ROLE_TURN_KIND: Final = "(role)"  # the turn changes a node's role
-# Placeholder kinds for messages.
+# Placeholders for the type of a message.
 NO_TYPE: Final = "(no type)"  # for a message without a type
 OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
-# A message kind is frequent, like a heartbeat, if one window has this many messages of it for every node.
-FREQUENT_MESSAGES_PER_NODE: Final = 3
-FREQUENT_WINDOW_US: Final[Micros] = 3 * SECOND
+# A message type is routine, like a heartbeat, at a rate of at least this many messages per node in `ROUTINE_WINDOW_US`.
+ROUTINE_MESSAGES_PER_NODE: Final = 3
+ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
-# Kinds that have a special meaning in a trace. A message type with such a name is put in quotes.
+# The values of `Turn.input_kind` that have a special meaning. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
     input_kinds.START,
     input_kinds.TRACE_STARTED,
@@ -89,20 +90,20 @@ class TraceBuilder:
         self,
         host_us: Micros,
         node: str,
-        kind: str,
+        input_kind: str,
         input: ObservedInput | Tick,
         received_message_id: int = 0,
         changed: tuple[FieldChange, ...] = (),
     ) -> None:
         """Add a turn that sends nothing. `changed` lists its changes to the node's state."""
         step, at_us = self._next_step(host_us)
-        self.trace.add(Turn(step, at_us, node, kind, received_message_id or -step, input, changed, (), (), ()))
+        self.trace.add(Turn(step, at_us, node, input_kind, received_message_id or -step, input, changed, (), (), ()))
 
     # ---- messages -----------------------------------------------------------------------------------------------
 
     def add_sent_messages(self, records: Sequence[MessageRecord]) -> None:
         """Add one turn that sends `records`: a single message, or the copies of one broadcast."""
-        messages = [ObservedMessage(record, self._is_collapsible(record)) for record in records]
+        messages = [ObservedMessage(record, self._count_and_check_routine(record)) for record in records]
         self._add_send_turn(records[0].sent_us, messages, is_edit=False)
 
     def _add_send_turn(self, host_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
@@ -163,7 +164,7 @@ class TraceBuilder:
         return participant
 
     def _register_kind(self, record: MessageRecord) -> str:
-        """Return the message's kind, and register the kind if it is new."""
+        """Return the name under which the trace lists the message's type, and register the name if it is new."""
         name = mask_controls(record.type) or NO_TYPE
         if name in _RESERVED_KINDS:
             name = f'"{name}"'
@@ -174,21 +175,21 @@ class TraceBuilder:
             self.protocols.add_kind(MessageKind(name), self.protocols.explainer)
         return name
 
-    def _is_collapsible(self, record: MessageRecord) -> bool:
-        """Count a new message, and return whether the diagram may collapse it into a summary row."""
+    def _count_and_check_routine(self, record: MessageRecord) -> bool:
+        """Count a new message, and return whether it is routine traffic, which the diagram collapses."""
         # Always show a message that an operator has sent, held or changed.
         if record.is_manual:
             return False
-        # Collapse traffic to or from a client or service. Between nodes, collapse only the frequent types.
+        # Traffic to or from a client or service is always routine. Between nodes, only the frequent types are.
         if not (record.sender in self._nodes and record.dest in self._nodes):
             return True
         key = (self._register_kind(record), record.state == MESSAGE_DROPPED)
         if key not in self._recent:
-            self._recent[key] = deque(maxlen=FREQUENT_MESSAGES_PER_NODE * len(self._nodes))
+            self._recent[key] = deque(maxlen=ROUTINE_MESSAGES_PER_NODE * len(self._nodes))
         times = self._recent[key]
-        is_frequent = len(times) == times.maxlen and record.sent_us - times[0] <= FREQUENT_WINDOW_US
+        is_routine = len(times) == times.maxlen and record.sent_us - times[0] <= ROUTINE_WINDOW_US
         times.append(record.sent_us)
-        return is_frequent
+        return is_routine
 
     # ---- faults, processes and roles ----------------------------------------------------------------------------
 

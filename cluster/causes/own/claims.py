@@ -1,10 +1,12 @@
-"""The data in the debugger's `why` answers for user-supplied nodes (`faultline own`).
+"""The content of the debugger's output for user-supplied nodes (`faultline own`), stored as data.
 
-A `Claim` is one line of an answer, such as "fault #1 (partition n0) dropped 3 messages, starting with m4". The other
-types are fields of the generic claim `InputHandled`, which says that an `Input` had certain `Effects` at a node.
+A `Claim` is one line of output. A line about a node's action has two parts, an `Input` and its `Effects`:
+
+    n1 sent append_entries to 2 nodes    (the input, a `RoleEvidence`)
+    acts as leader of term 3             (the effects, a `Leadership`)
 
 These nodes do not report their state. The router, which relays their messages, infers causes and roles from the
-traffic. The text of a claim says if a cause is only inferred.
+traffic.
 """
 
 from __future__ import annotations
@@ -13,6 +15,8 @@ import msgspec
 
 from cluster.causes.claims import Claim, Effects, Input, MessageSummary
 from cluster.core.types import NodeId
+
+# ---- parts of a line -------------------------------------------------------------------------------------------------
 
 
 class UserMessageSummary(MessageSummary, frozen=True, omit_defaults=True):
@@ -28,13 +32,11 @@ class UserMessageSummary(MessageSummary, frozen=True, omit_defaults=True):
 
 
 class SendCause(Input, frozen=True, tag="origin"):
-    """Why `sender` sent the message `message_id`, such as "n1 sends m7 after receiving m5".
-
-    The router sees a send as a separate event, so its inferred cause takes the place of the node's input.
+    """The input of a line about a send: why `sender` sent `message_id`, as in "n1 sends m7 after receiving m5".
 
     Attributes:
-        kind: "edit" if an operator changed the message's body. Otherwise the router's `MessageRecord.cause_kind`,
-            such as "timer", or "request" if the cause is a request to which the message responds.
+        kind: The kind of cause, such as "timer", "request" (the message responds to a request) or "edit" (an operator
+            changed its body). Except for "edit", the values are those of `MessageRecord.cause_kind`.
         cause_message_id: The message that caused this one, such as m5, or 0.
     """
 
@@ -45,7 +47,7 @@ class SendCause(Input, frozen=True, tag="origin"):
 
 
 class RoleEvidence(Input, frozen=True):
-    """The observation from which the router inferred a new role, such as "sent append_entries to 2 nodes"."""
+    """The input of a line about a role change: what the router saw, such as "sent append_entries to 2 nodes"."""
 
     evidence: str
 
@@ -55,6 +57,9 @@ class Leadership(Effects, frozen=True):
 
     is_leader: bool
     term: int
+
+
+# ---- whole lines -----------------------------------------------------------------------------------------------------
 
 
 class FaultDropped(Claim, frozen=True):

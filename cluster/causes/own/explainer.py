@@ -1,12 +1,10 @@
-"""Debugger support for user-supplied nodes (`faultline own`), which can only be observed from outside.
+"""Answers the debugger's commands, such as `why m7`, for user-supplied nodes.
 
-The router, which relays the nodes' messages, infers why each message was sent. `why` follows those causes, mainly:
-- "request": The message is a response, so its cause is the request.
-- "input": The sender had just received another message, which is taken to be the cause.
-- "timer": The message follows no input, so it is attributed to a timer.
+These nodes report nothing about themselves. They are *observed* by the router, the process that relays their messages,
+which infers the cause of each message. For example, if n1 sends m7 just after receiving m5, then m5 caused m7.
 
-A `Turn` is a step of the trace at which a node receives a message, sends messages or changes its role. A `Claim` is one
-line of an answer. The base class `Explainer` documents every overridden attribute and method.
+The trace consists of numbered steps. A `Turn` is a step at which a node receives a message, sends messages or changes
+its role. A `Claim` is one line of the debugger's output.
 """
 
 from __future__ import annotations
@@ -19,7 +17,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim, InputHandled, MessageSummary, Witnessed
+from cluster.causes.claims import Claim, InputHandled, MessageSummary, ProofItem
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.causes.own.claims import (
@@ -47,7 +45,8 @@ SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
-# The kinds of cause in which the cause is a message that the sender received.
+# The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received: the request that
+# it responds to, or else its most recent input.
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -86,7 +85,11 @@ def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
 
 
 class ObservedExplainer(Explainer):
-    """Answers the debugger's questions from the nodes' messages and stderr output."""
+    """The debugger's plug-in for user-supplied nodes. It uses only their messages and their stderr output.
+
+    Attributes:
+        witness_by_check: For each violated check, the lines of text with which the checker proves the violation.
+    """
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     # The inferred state of a node, with its initial values.
@@ -96,7 +99,7 @@ class ObservedExplainer(Explainer):
 
     def __init__(self) -> None:
         self.stderr = StderrIndex()
-        self.witness_by_check: dict[str, tuple[str, ...]] = {}  # the lines that prove a check's violation
+        self.witness_by_check: dict[str, tuple[str, ...]] = {}
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
         """Add the start of the message's body to `summary`."""
@@ -107,6 +110,7 @@ class ObservedExplainer(Explainer):
         return UserMessageSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual)
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
+        """Return the body without its ids, so that the copies of a broadcast share a row in the diagram."""
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.body_without_ids
 
@@ -121,7 +125,7 @@ class ObservedExplainer(Explainer):
         return claim
 
     def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-        """Return the turn that received the message which caused `sent`, if any."""
+        """Return the turn in which the node decided to send `sent`: the turn that received its cause, if any."""
         if not isinstance(sending_turn.input, Emitted) or sending_turn.input.is_edit:
             return None
         record = sending_turn.input.message.record
@@ -132,6 +136,7 @@ class ObservedExplainer(Explainer):
         )
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """Link a send to the message that caused it, or a new leadership to the first message sent as leader."""
         if isinstance(turn.input, Emitted):
             record = turn.input.message.record
             if not record.cause:
@@ -150,7 +155,7 @@ class ObservedExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """List the checker's witness, then every fault that dropped messages: any of them may have mattered."""
+        """List the checker's proof, then every fault that dropped messages, because any of them may have mattered."""
         losses: dict[int, list[LostMessage]] = {}
         for lost in trace.losses:
             if lost.fault and lost.step <= violation.step:
@@ -161,9 +166,10 @@ class ObservedExplainer(Explainer):
             for fault, lost in reversed(losses.items())
         ]
         witness = self.witness_by_check.get(violation.invariant, ())
-        return [*(Witnessed(violation.step, "", line) for line in witness), *dropped]
+        return [*(ProofItem(violation.step, "", line) for line in witness), *dropped]
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+        """Describe the state of a node's process, and whether the node acts as leader."""
         if not is_node(node):
             return ()
         process = trace.process_state(node, step)
@@ -172,8 +178,8 @@ class ObservedExplainer(Explainer):
         return (NodeObserved(step, node, process, leadership),)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
-        """List the last lines that `node` wrote to stderr before the first turn after `step`."""
-        later = trace.turns_after(step)
+        """List the last lines that `node` wrote to stderr up to the end of `step`, for `show NODE stderr`."""
+        later = trace.turns_after(step)  # a step lasts until the next turn begins
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
 
@@ -199,7 +205,7 @@ def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
 
 
 class ObservedProtocols(ProtocolSet):
-    """The `ProtocolSet` for user-supplied nodes. Message kinds are added as they are seen."""
+    """The debugger's configuration for user-supplied nodes. Their message kinds are added as they are seen."""
 
     has_user_nodes = True
     causal_chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end
@@ -209,5 +215,6 @@ class ObservedProtocols(ProtocolSet):
         super().__init__(self.explainer)
 
     def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
+        """Check whether the diagram may hide a message: routine traffic, unless an operator dropped it."""
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.is_routine and (lost is None or lost.cause != "dropped")

@@ -1,9 +1,11 @@
-"""Renders the debugger's `why` answers for user-supplied nodes as English text.
+"""Renders the debugger's output for user-supplied nodes as English text.
 
-Importing this module registers the text of each type in `own.claims` with `causes.rendering`. Some types are whole
-lines, such as `FaultDropped`. Others are phrases within a line, such as "acts as leader" for `Leadership`.
+The functions return either a whole line, for a *claim* such as `FaultDropped`, or one part of a line about a `Turn`,
+which is one action of one node. Such a line has two parts:
+- The *input* says what prompted the action, as in "n1 sends m7 after receiving m5".
+- The *effects* say what changed, as in "acts as leader of term 3".
 
-A `Turn` is one event at one node, such as a change of its role, which the router infers from the node's messages.
+Importing this module registers the functions with `causes.rendering`.
 """
 
 from __future__ import annotations
@@ -63,7 +65,7 @@ def _render_leadership(effects: Leadership) -> list[str]:
 
 @format_input.register
 def _render_role_evidence(input: RoleEvidence, node: NodeId) -> str:
-    """Describe the observation from which a node's role was inferred."""
+    """Describe the messages from which a node's role was inferred."""
     return f"{node} {input.evidence}"
 
 

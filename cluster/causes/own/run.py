@@ -2,7 +2,7 @@
 
 The nodes are *observed* from outside, through the log of the *router*, the process that relays their messages. The
 router's log and the lab's events, such as faults, are merged into a *trace*: the sequence of numbered *steps* that the
-debugger navigates. *Machine time* is the host's monotonic clock.
+debugger navigates. *Host time* is the host's monotonic clock.
 
 Invariants:
 - Steps are in time order. The router's log arrives later than the lab's events, so both are queued and sorted first.
@@ -54,13 +54,13 @@ _QueueEntry = list[MessageRecord] | MessageRecord | LabEvent
 
 
 class ObservedRun(LoggedRun):
-    """A `DebuggableRun` for user-supplied nodes.
+    """The run of a lab of user-supplied nodes, as the debugger reads it.
 
     Queue events with `add_event`. `merge_until` then orders them by time and appends them to `trace`.
 
     Attributes:
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.
-        reported_us: The machine time up to which the router has reported all messages.
+        reported_us: The host time up to which the router has reported all messages.
         undelivered: The traced messages that are in flight, or that an operator holds back, by ID.
         untraced_count: The number of messages that were above the router's rate limit, and so are not traced.
     """
@@ -132,7 +132,7 @@ class ObservedRun(LoggedRun):
                 self._queue.append(((record.sent_us, record.id, 0), broadcasts[key]))
 
     def merge_until(self, until_us: Micros) -> None:
-        """Add the queued events up to machine time `until_us` to the trace, and trim the trace if it is full."""
+        """Add the queued events up to host time `until_us` to the trace, and trim the trace if it is full."""
         self._queue.sort(key=itemgetter(0))
         count = bisect_right(self._queue, until_us, key=lambda entry: entry[0][0])
         for _, entry in self._queue[:count]:

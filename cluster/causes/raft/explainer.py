@@ -20,7 +20,12 @@ from cluster.causes.raft.elections import explain_role_change, find_turn_that_de
 from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
-from cluster.causes.raft.observations import carried_entry_range, node_status, refine_handled, summarize_raft_message
+from cluster.causes.raft.observations import (
+    add_raft_details,
+    build_node_status,
+    carried_entry_range,
+    summarize_raft_message,
+)
 from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
 from cluster.causes.raft.recorded_log import describe_recorded_log
 from cluster.causes.raft.vote_rejections import explain_newest_rejection
@@ -52,7 +57,7 @@ class RaftExplainer(Explainer):
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
     def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
-        return refine_handled(claim, turn)
+        return add_raft_details(claim, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         return explain_role_change(trace, turn)
@@ -94,7 +99,7 @@ class RaftExplainer(Explainer):
         return explain_raft_violation(trace, violation, nodes)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
-        return [node_status(trace, node, step)]
+        return [build_node_status(trace, node, step)]
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
         """Report that the node does not vote or, if it is a leader, which of its peers are silent."""

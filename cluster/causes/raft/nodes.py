@@ -12,7 +12,7 @@ from cluster.causes.claim_builders import build_external_event_claim, build_turn
 from cluster.causes.claims import Claim, ClientRequested
 from cluster.causes.explainer import ViolationQuery
 from cluster.causes.patterns import resolve_targets
-from cluster.causes.raft.observations import node_status, operation_of, requests_of, summarize_operation
+from cluster.causes.raft.observations import build_node_status, client_requests, summarize_operation, unwrap_operation
 from cluster.causes.raft.silence import explain_silent_peers
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.trace import RunTrace
@@ -35,14 +35,14 @@ def explain_raft_violation(trace: RunTrace, violation: ViolationQuery, nodes: Se
     leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
     return [
         *_relevant_requests(trace, violation.detail, step),
-        *(node_status(trace, node, step) for node in leader if named),
+        *(build_node_status(trace, node, step) for node in leader if named),
         *shorten_chain([*describe_nodes(trace, named or nodes, step), *_elections_won(trace, named, step)]),
     ]
 
 
 def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Describe the state of these nodes and, for each leader among them, its unresponsive peers."""
-    answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
+    answer: list[Claim] = [build_node_status(trace, node, step) for node in nodes]
     for node in nodes:
         answer += silent_peers_of_leader(trace, node, step)
     for node in nodes:
@@ -75,7 +75,7 @@ def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> I
     values = set(detail.values)
     readers = set(detail.nodes)
     for turn in reversed([turn for turn in trace.turns if turn.input_kind == REQUEST and turn.step <= step]):
-        for operation in map(operation_of, requests_of(turn)):
+        for operation in map(unwrap_operation, client_requests(turn)):
             if isinstance(operation, Put | Cas) and operation.key == detail.key and operation.value in values:
                 values.remove(operation.value)
             elif isinstance(operation, Get) and operation.key == detail.key and turn.node in readers:

@@ -1,4 +1,4 @@
-"""Builds descriptions of Raft messages, effects and node states from a trace.
+"""Summarizes Raft messages, client operations, effects and node states for the debugger's explanations.
 
 A *turn* is one node's handling of one input. Its *effects* are the state changes that other nodes can notice.
 """
@@ -63,19 +63,19 @@ def summarize_raft_message(base: MessageSummary, message: RaftMessage) -> RaftMe
     return summary
 
 
-def requests_of(turn: Turn) -> tuple[FromClient, ...]:
+def client_requests(turn: Turn) -> tuple[FromClient, ...]:
     """Return the client requests that a turn handled."""
     inputs = turn.input.requests if isinstance(turn.input, ClientBatch) else (turn.input,)
     return tuple([request for request in inputs if isinstance(request, FromClient)])
 
 
-def operation_of(request: FromClient) -> object:
+def unwrap_operation(request: FromClient) -> object:
     """Return a request's operation without its session wrapper."""
     return request.operation.write if isinstance(request.operation, InSession) else request.operation
 
 
 def summarize_operation(operation: object) -> Operation:
-    """Describe an operation by its name, key and value."""
+    """Return an operation's name, key and value."""
     inner = operation.write if isinstance(operation, InSession) else operation
     key = inner.key if isinstance(inner, Put | Get | Cas | Delete) else None
     value = inner.value if isinstance(inner, Put | Cas) else None
@@ -83,13 +83,11 @@ def summarize_operation(operation: object) -> Operation:
 
 
 def is_election_timeout(turn: Turn) -> bool:
-    """Check whether the election timer expired in a turn.
-
-    An expiry appears in the trace as a timer input that changes the election deadline. Two such changes are excluded,
-    because no election timer was running: a new process sets its first deadline, and a leader that steps down sets one.
-    """
+    """Check whether the election timer expired in a turn."""
     role = turn.change("role")
     timer = turn.change("election_due_us")
+    # An expiry is a timer input that changes the election deadline. A new process and a leader that steps down also set
+    # a deadline, but their election timer was not running.
     return (
         turn.input_kind == TIMER
         and timer is not None
@@ -99,11 +97,8 @@ def is_election_timeout(turn: Turn) -> bool:
 
 
 def effects_of(turn: Turn) -> RaftEffects:
-    """Return the effects of a turn.
-
-    START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
-    """
-    if turn.input_kind in (START, TRACE_STARTED):
+    """Return a turn's role change, new leader, votes, log truncation and new commit index."""
+    if turn.input_kind in (START, TRACE_STARTED):  # these turns only report the existing state
         return RaftEffects()
     leader = turn.change("leader")
     commit = turn.change("commit")
@@ -130,11 +125,13 @@ def _role_change(turn: Turn) -> RoleChange | None:
     return RoleChange(str(role.before), str(role.after), report.term, report.cause)
 
 
-def refine_handled(handled: InputHandled, turn: Turn) -> InputHandled:
-    """Add Raft's details to the description of a turn.
+def add_raft_details(handled: InputHandled, turn: Turn) -> InputHandled:
+    """Add Raft's details to `handled`, the protocol-independent summary of `turn`.
 
-    The details are the turn's effects and, depending on the input, whether the node rejected the message, whether the
-    timer was the election timer, or the first client operation.
+    The details are the turn's effects and one fact about its input:
+    - For a message, whether the node rejected it.
+    - For a timer, whether it was the election timer.
+    - For client requests, the first operation.
     """
     input = handled.input
     if isinstance(input, MessageInput):
@@ -145,13 +142,13 @@ def refine_handled(handled: InputHandled, turn: Turn) -> InputHandled:
         input = replace(input, rejected=is_rejected)
     elif isinstance(input, TimerInput):
         input = RaftTimerInput(is_election_timeout(turn))
-    elif isinstance(input, ClientInput) and (requests := requests_of(turn)):
+    elif isinstance(input, ClientInput) and (requests := client_requests(turn)):
         input = replace(input, first=summarize_operation(requests[0].operation))
     return replace(handled, input=input, effects=effects_of(turn))
 
 
-def node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:
-    """Describe a node's state after `step`. Return `TraceIncomplete` if that part of the trace is missing."""
+def build_node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:
+    """Summarize a node's state after `step`. Return `TraceIncomplete` if that part of the trace is missing."""
     gap = trace.gap_at(node, step)
     if gap is not None:
         return build_gap_claim(gap, step)

@@ -12,7 +12,7 @@ from typing import Final
 from cluster.causes.message_kinds import MessageKind, Prominence
 from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.patterns import Pattern
-from cluster.causes.raft.observations import operation_of, requests_of
+from cluster.causes.raft.observations import client_requests, unwrap_operation
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.telemetry.input_kinds import (
@@ -39,7 +39,7 @@ def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
 
     The workload's keys have a prefix that ends with a slash. `key` matches with or without that prefix.
     """
-    operations = [operation_of(request) for request in requests_of(turn)]
+    operations = [unwrap_operation(request) for request in client_requests(turn)]
     return any(
         isinstance(operation, kind) and (not key or f"/{operation.key}".endswith(f"/{key}")) for operation in operations
     )

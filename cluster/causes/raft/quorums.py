@@ -22,7 +22,10 @@ SyncTest = Callable[[RunTrace, NodeId, int, int, int], bool | None]
 def count_quorum(
     trace: RunTrace, configuration: LeaderConfiguration | None, index: int, term: int, until_step: int, test: SyncTest
 ) -> Quorum | None:
-    """Count the voters that pass `test`. Return None if the configuration or the entry's term is unknown."""
+    """Count the voters that pass `test`: `holds_synced` or `has_ever_synced`.
+
+    Return None if the configuration or the entry's term is unknown.
+    """
     if configuration is None or not term:
         return None
     sets = []

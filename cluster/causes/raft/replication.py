@@ -28,7 +28,10 @@ from cluster.telemetry.turns import Turn
 
 
 def describe_replication(trace: RunTrace, index: int, entry: HeldEntry, until_step: int) -> Iterator[Claim]:
-    """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages."""
+    """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages.
+
+    `entry` identifies the node, and the turn in which the node appended the entry at `index`.
+    """
     node = entry.append_turn.node
     gap = trace.find_gap(node, entry.append_turn.step - 1, entry.append_turn.step)
     if gap is not None:

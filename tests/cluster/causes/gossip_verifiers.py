@@ -98,7 +98,7 @@ def verify_heartbeat_spread(claim, facts):
     require_nodes(claim.holders, holders, facts, "the holders")
 
 
-@verifies(gossip_claims.EndpointHeld)
+@verifies(gossip_claims.EndpointView)
 def verify_endpoint_view(claim, facts):
     endpoint = facts.truth.gossip(claim.node, claim.step).endpoints.get(claim.subject)
     require(endpoint is not None, "the node does not know the subject")
@@ -205,7 +205,7 @@ def verify_rumour_relayed(claim, facts):
     require_turn(claim, facts, check)
 
 
-@verifies(gossip_claims.RumourSpread)
+@verifies(gossip_claims.RumourCoverage)
 def verify_rumour_spread(claim, facts):
     members = facts.truth.setup.members
     require_equal(claim.origin, start_of_rumour(facts, claim.text).node, "the origin")
@@ -287,7 +287,9 @@ def verify_phi_reading(claim, facts):
         require_equal(claim.is_suspected, monitor.is_suspected, "the verdict")
         require_equal((claim.detector, claim.threshold), (policy.decider, policy.threshold), "the settings")
         require_equal((claim.silence_us, claim.grace_us), (max(0, silence_us), max(0, -silence_us)), "the silence")
-        require_equal(claim.suspended_us, max(0, turn.gossip.suspended_until_us - turn.local_us), "the suspension")
+        require_equal(
+            claim.holdoff_remaining_us, max(0, turn.gossip.suspended_until_us - turn.local_us), "the suspension"
+        )
         require_equal(claim.phi is None, not (monitor.has_heartbeat or monitor.is_suspected), "the absence of φ")
         phi = reference_phi(silence_us, monitor, policy)
         require(claim.phi is None or -1e-6 <= phi - claim.phi < 0.1 + 1e-6, f"φ is {phi}")  # it is rounded down

@@ -274,11 +274,11 @@ def gossip_situations(claim):
     match claim:
         case detector_claims.PhiReading() if claim.is_suspected:
             yield f"suspected by {claim.detector}"
-        case detector_claims.PhiReading() if claim.suspended_us:
+        case detector_claims.PhiReading() if claim.holdoff_remaining_us:
             yield "convictions suspended"
         case gossip_claims.HeartbeatReceived() if claim.sender != claim.subject:
             yield "relayed heartbeat"
-        case gossip_claims.RumourSpread() if claim.missing:
+        case gossip_claims.RumourCoverage() if claim.missing:
             yield "rumor still spreading"
 
 

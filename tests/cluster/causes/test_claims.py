@@ -286,12 +286,12 @@ def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
 
 
 def test_reporting_the_initial_threshold_after_tuning_is_caught(monkeypatch):
-    snapshot_claims = suspicions.snapshot_claims
+    describe_snapshot = suspicions.describe_snapshot
 
     def with_initial_threshold(step, node, snapshot):
-        return snapshot_claims(step, node, replace(snapshot, threshold=8.0))
+        return describe_snapshot(step, node, replace(snapshot, threshold=8.0))
 
-    monkeypatch.setattr(suspicions, "snapshot_claims", with_initial_threshold)
+    monkeypatch.setattr(suspicions, "describe_snapshot", with_initial_threshold)
     with pytest.raises(FalseClaim, match="the settings is"):
         check_runs([WITH_TUNING], 100)
 

@@ -8,7 +8,7 @@ from cluster.causes import claims
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.patterns import Pattern, find_matches
-from cluster.causes.raft.observations import requests_of
+from cluster.causes.raft.observations import client_requests
 from cluster.causes.violations import list_violations
 from cluster.core.kv.ops import InSession, Put
 from cluster.telemetry.events import CheckStatusChanged
@@ -27,7 +27,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
         write
         for hit in find_matches(trace, Pattern(text="request", event="request"), 0)
         for turn in trace.turns_at(hit.step)
-        for request in requests_of(turn)
+        for request in client_requests(turn)
         if isinstance(
             write := request.operation.write if isinstance(request.operation, InSession) else request.operation, Put
         )

@@ -750,7 +750,7 @@ def verify_invariant_violated(claim, facts):
     )
 
 
-@verifies(claims.Witnessed)
+@verifies(claims.ProofItem)
 def verify_witnessed(claim, facts):
     truth = facts.truth
     require(truth.violation is not None, "the run has no violation")
