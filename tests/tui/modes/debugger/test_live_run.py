@@ -16,10 +16,13 @@ class FrozenDebugger:
     """A live debugger that responds immediately and never advances."""
 
     def __init__(self) -> None:
-        self.run, self.step, self.held, self.lost = RecordedRun(opened(), over=False), 0, (), ""
-        self.view = SimpleNamespace(frozen=True, stood_us=0)
+        self.run = RecordedRun(opened(), over=False)
+        self.step = 0
+        self.held = ()
+        self.disconnect_reason = ""
+        self.view = SimpleNamespace(frozen=True, freeze_duration_us=0)
 
-    async def execute(self, line: str) -> CommandResult:
+    async def execute_live(self, line: str) -> CommandResult:
         return CommandResult(step=0, at_us=0, branch="a", text=(f"{line}: done",))
 
 
