@@ -13,7 +13,7 @@ from tui.shell.store import Store
 
 
 class AutoScroll:
-    """Updates the selection after each redraw. A selection above the last row stays on its step."""
+    """Selects the newest row after each redraw, unless the user has scrolled back to an earlier row."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -21,7 +21,7 @@ class AutoScroll:
 
     @property
     def is_paused(self) -> bool:
-        """Whether scrolling has stopped only while the user reads command output or a zoomed pane."""
+        """Whether auto-scrolling is on hold until the user closes the command output or the zoomed pane."""
         state = selection.debugger_state(self._store.ui)
         return self._paused_selection == (state.row, state.step_override)
 
@@ -31,15 +31,15 @@ class AutoScroll:
         update_screen = timeline.on_change
 
         def on_change(view: DebugView) -> None:
-            state = self._selection_after(view)
+            state = self._next_selection(view)
             update_screen(view)
             if state != store.ui.mode_state(DebuggerState):
                 store.dispatch(r.StateChanged(state))
 
         timeline.on_change = on_change
 
-    def _selection_after(self, new_view: DebugView) -> DebuggerState:
-        """Return the selection to use once the timeline has been redrawn as `new_view`."""
+    def _next_selection(self, new_view: DebugView) -> DebuggerState:
+        """Return the screen's state with the row to select in `new_view`, the redrawn timeline."""
         old = self._store.mode_view(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)

@@ -10,11 +10,10 @@ from tui.state import UiState
 
 HELP_HEADING_BY_GROUP = {"debugger": "Timeline"}
 
-# Each group maps action names to ranks. A narrow footer keeps the lowest ranks, and breaks ties by name.
-# "create-partition", "undo", "heal-all" and "freeze" control the lab, and appear only in the timeline tab. Of these,
-# "freeze" is dropped last, because it is more useful on a timeline than the fault keys.
-_FOOTER_GROUPS = (
-    {"create-partition": 3},
+# The footer has one dict for each run of keys between two separators. A dict maps an action's name to its priority.
+# When the terminal is too narrow for all keys, those with priority 0 stay longest. Ties are broken by name.
+_FOOTER_PRIORITIES = (
+    {"create-partition": 3},  # only in the timeline tab
     {"select-previous-message": 3, "open-row": 3, "to-cause": 1, "to-effect": 2, "why-selected": 1, "next-match": 2},
     {
         "search-run": 3,
@@ -24,9 +23,12 @@ _FOOTER_GROUPS = (
         "leave-branch-or-undo": 2,
         "debug-command": 3,
     },
+    # Only in the timeline tab. "freeze" stays longest, because it is more useful on a timeline than the fault keys.
     {"undo": 5, "heal-all": 4, "freeze": 0},
     FOOTER_TAIL_PRIORITIES,
 )
+# The keys that each kind of run lacks. In `faultline debug`, the space bar freezes or resumes a live cluster. The u key
+# returns to the parent branch of a simulation, or undoes the last fault in a live cluster.
 _UNAVAILABLE_ACTIONS = {
     RunSource.SIMULATION: ("freeze-or-resume",),
     RunSource.LIVE: ("compare-branches",),
@@ -256,4 +258,4 @@ def unavailable_actions(ui: UiState) -> tuple[str, ...]:
 
 def footer(ui: UiState) -> Footer:
     """Return the key hints for the bottom row of the screen."""
-    return Footer(_FOOTER_GROUPS, unavailable_actions(ui))
+    return Footer(_FOOTER_PRIORITIES, unavailable_actions(ui))

@@ -1,7 +1,11 @@
-"""Builds the timeline (the sequence diagram of messages) for the built-in nodes, from a running lab or a recording.
+"""Builds the timeline, a sequence diagram of messages, for a lab of faultline's built-in Raft and gossip nodes.
 
-While tracing is on, each node sends *reports* of what it does, such as "received a vote request and sent a vote". The
-reports of all nodes are merged in time order into the *trace*, which the timeline draws.
+The data passes through three stages:
+1. While tracing is on, each node sends *reports*, such as "received a vote request and sent a vote".
+2. A `RecordedRun` merges the reports of all nodes in time order into the *trace*.
+3. The timeline object, a `DebugRun`, turns the trace into diagram rows and answers debugger commands about it.
+
+`BuiltinLabTimeline` is that object for a running lab, and `load_recorded_timeline` returns one for a recording.
 """
 
 from __future__ import annotations
@@ -146,8 +150,9 @@ class BuiltinLabTimeline(PollingTimeline):
         if view.closed:
             self._debugger.run.merge_until(END_OF_TIME_US)
 
-    def _draw_trace(self) -> Branch:
-        branch = super()._draw_trace()
+    def _build_branch(self) -> Branch:
+        """Return the trace so far with its diagram rows, as the `Branch` that the screen draws."""
+        branch = super()._build_branch()
         return replace(branch, rows=_without_initial_starts(branch.rows))
 
     def _describe_lab_status(self) -> str:
@@ -159,7 +164,7 @@ class BuiltinLabTimeline(PollingTimeline):
         return "lab running" if self.is_receiving or not self.has_started else "tracing off"
 
     def describe_missing_history(self, causes: Iterable[Reason]) -> str:
-        """Return a notice if `causes`, the output of `why`, leads back to before the start of the trace, or else ""."""
+        """Return a notice if one of the `causes` that the `why` command listed is older than the trace, or else ""."""
         gaps = (reason.claim for reason in causes if isinstance(reason.claim, TraceIncomplete))
         if not any(gap.cause is GapCause.BEFORE_TRACE for gap in gaps):
             return ""
@@ -181,7 +186,7 @@ class BuiltinLabTimeline(PollingTimeline):
 
 
 def _create_run(view: ClusterView, start_us: Micros) -> RecordedRun:
-    """Create the `RecordedRun` that holds a new trace from `start_us` on.
+    """Create a `RecordedRun` with a new trace from `start_us` on.
 
     The trace begins with the lab's current process states, faults and violations.
     """

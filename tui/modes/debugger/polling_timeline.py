@@ -60,7 +60,7 @@ class PollingTimeline(DebugRun):
                 self._update_view(description=status)
 
     async def _extend_trace(self) -> None:
-        """Add the input that has been queued since the last call to the trace."""
+        """Append the queued messages and events to the trace."""
         raise NotImplementedError
 
     def _describe_lab_status(self) -> str:
@@ -78,10 +78,10 @@ class PollingTimeline(DebugRun):
         return run.steps_available != drawn.step_count or run.trace is not drawn.trace
 
     def _build_branches(self) -> tuple[Branch, ...]:
-        return (self._draw_trace(),)  # unlike a simulation, a lab has no alternative branches
+        return (self._build_branch(),)  # unlike a simulation, a lab has no alternative branches
 
-    def _draw_trace(self) -> Branch:
-        """Return the diagram rows of the trace so far."""
+    def _build_branch(self) -> Branch:
+        """Return the trace so far with its diagram rows, as the `Branch` that the screen draws."""
         run = self._debugger.run
         if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
             self._diagram = Diagram(run.trace)

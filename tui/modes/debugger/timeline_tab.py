@@ -1,8 +1,11 @@
-"""Opens the dashboard's timeline tab (key 4), which shows the messages of a running lab or a replay in the debugger.
+"""Opens the dashboard's timeline tab (key 4), which shows a running lab or a replay on the debugger screen.
 
-A running lab's messages are visible only while *tracing* is on, which makes the nodes report every message. Tracing
-starts when the tab is first opened, or at startup with `--messages`. It stays on while other tabs are shown, so that
-faults injected there appear in the timeline.
+While *tracing* is on, the nodes report every message. The result is the *trace*: the lab's messages and events in time
+order, numbered as *steps*. A *timeline* object holds the trace, draws it as a sequence diagram, and runs debugger
+commands such as `why`, which lists the causes of a step.
+
+Tracing starts when the tab is first opened, or at startup with `--messages`. It stays on while other tabs are shown, so
+that the trace includes the faults injected there.
 """
 
 from __future__ import annotations
@@ -31,10 +34,10 @@ from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 
-# A read-only client (an observer) cannot turn tracing on, and waits this long to find out whether it is on.
-OBSERVER_WAIT_S = 1.0
-# How long a command waits for the first traced steps before it runs anyway.
-FIRST_STEPS_WAIT_S = 3.0
+# A read-only client cannot turn tracing on, and waits this long to find out whether it is on.
+READ_ONLY_CLIENT_WAIT_S = 1.0
+# How long `explain_suspicion` waits for a new trace to include the failure detectors' states.
+DETECTOR_STATES_WAIT_S = 3.0
 LOADING_NOTICE = "loading messages …"
 TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
@@ -44,7 +47,7 @@ _LIVE_TAB_STATE = DebuggerState(source=RunSource.LIVE, is_timeline_tab=True)
 
 @runtime_checkable
 class TracedSession(Protocol):
-    """A session that can deliver the nodes' message reports."""
+    """A session that can deliver the trace of a running lab."""
 
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
 
@@ -84,16 +87,16 @@ class TimelineTab:
             self._dashboard.show_toast("no timeline: this session has no messages", bad=True)
 
     def collect_trace(self) -> None:
-        """Start collecting the lab's messages without opening the tab. Tracing must already be on."""
+        """Start collecting the lab's trace without opening the tab. Tracing must already be on."""
         if self._lab_timeline is None and isinstance(self._session, TracedSession):
             self._create_lab_timeline(self._session)
 
     def describe_missing_history(self, causes: Iterable[Reason]) -> str:
-        """Return a notice if `causes`, the output of `why`, leads back to before tracing began, or else ""."""
+        """Return a notice if one of the `causes` that `why` listed is older than the trace, or else ""."""
         return "" if self._lab_timeline is None else self._lab_timeline.describe_missing_history(causes)
 
     def explain_suspicion(self) -> None:
-        """Open the tab and run `why PEER suspected by OBSERVER` for the nodes in the failure detector chart."""
+        """Open the tab and run a command such as `why n2 suspected by n1` for the failure detector chart's nodes."""
         view = self._store.view  # read now, because a replay keeps playing while its timeline loads
         pair = selected_pair(view, self._store.ui)
         if pair is None:
@@ -107,7 +110,7 @@ class TimelineTab:
         """Run a debugger command once the tab is shown: at a lab's newest step, or at a replay's position in `view`."""
         await self._not_opening.wait()
         # A new trace cannot explain a suspicion until it includes the state of every node's failure detector.
-        for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_INTERVAL_S)):
+        for _ in range(round(DETECTOR_STATES_WAIT_S / FIRST_DRAW_INTERVAL_S)):
             if self._store.ui.screen != "timeline":
                 return  # there is no timeline, or the user has moved on
             if self._lab_timeline is not None:
@@ -184,15 +187,15 @@ class TimelineTab:
         elif view.frozen:
             self._dashboard.show_toast("no messages traced yet: resume the frozen lab, then press 4", bad=True)
         elif self._store.ui.observer:
-            self._show_when_ready(lambda: self._wait_for_messages(timeline))
+            self._show_when_ready(lambda: self._wait_for_trace(timeline))
         else:
             self._show()
             self._store.dispatch(r.StateChanged(replace(_LIVE_TAB_STATE, notice=TRACING_STARTED_NOTICE)))
         self._dashboard.run_in_background(timeline.refresh(), "timeline")
 
-    async def _wait_for_messages(self, timeline: BuiltinLabTimeline) -> bool:
-        """Wait up to `OBSERVER_WAIT_S` for a first report, and return whether one arrived."""
-        for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_INTERVAL_S)):
+    async def _wait_for_trace(self, timeline: BuiltinLabTimeline) -> bool:
+        """Wait up to `READ_ONLY_CLIENT_WAIT_S` for the trace to start, and return whether it did."""
+        for _ in range(round(READ_ONLY_CLIENT_WAIT_S / FIRST_DRAW_INTERVAL_S)):
             if timeline.has_started:
                 return True
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
@@ -200,7 +203,7 @@ class TimelineTab:
         return False
 
     def _create_lab_timeline(self, session: TracedSession) -> BuiltinLabTimeline:
-        """Create the lab's timeline, subscribe it to events and message reports, and attach it."""
+        """Create the lab's timeline, subscribe it to the lab's events and trace, and attach it to the screen."""
         store = self._store
         timeline = self._lab_timeline = BuiltinLabTimeline(
             lambda: store.view, lambda: store.ui.screen == "timeline", self._lab.validate_and_send
@@ -219,7 +222,7 @@ class TimelineTab:
 
 
 def _find_replay_step(branch: Branch, view: ClusterView) -> int | None:
-    """Return the number of the last traced event that a replay has reached in `view`, or None before its lab starts."""
+    """Return the last step that a replay has reached in `view`, or None before its lab starts."""
     if view.lab is None:
         return None
     changes = [*(speed.since_us for speed in view.speeds), view.now_us]

@@ -78,7 +78,7 @@ class TracedSession(FakeSession):
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(polling_timeline, "REDRAW_INTERVAL_S", 0.01)
-    monkeypatch.setattr(timeline_tab, "OBSERVER_WAIT_S", 0.5)
+    monkeypatch.setattr(timeline_tab, "READ_ONLY_CLIENT_WAIT_S", 0.5)
 
 
 async def until(pilot: Pilot[None], condition: Callable[[], object]) -> None:

@@ -97,9 +97,9 @@ class UserNodeTimeline(PollingTimeline):
             self._waiting_by_link = waiting
             await self._redraw()
 
-    def _draw_trace(self) -> Branch:
+    def _build_branch(self) -> Branch:
         """Return the diagram rows of the trace, followed by one row for each link that has waiting messages."""
-        branch = super()._draw_trace()
+        branch = super()._build_branch()
         end = branch.step_count
         waiting = (DiagramRow(HELD, end, end, branch.length_us, link) for link in self._waiting_by_link)
         return replace(branch, rows=(*branch.rows, *waiting))

@@ -1,6 +1,7 @@
 """The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes.
 
-The user can hold messages back or freeze the lab. A message that this keeps from its receiver is *waiting*.
+The user can hold a message back from its receiver, or freeze the whole lab. A message is *waiting* if it is held, or if
+it is in flight while the lab is frozen.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class UserNodeTimelineTab(TimelineTab):
         self.auto_scroll = _WaitingMessageAutoScroll(context.store)
         self._save_export = save_export
         self._timeline: UserNodeTimeline | None = None
-        self._expects_messages = False  # whether the next logged messages are the result of an operator's command
+        self._has_intervened = False  # true from an operator's intervention until the next logged messages
 
     def open(self) -> None:
         if isinstance(self._session, Playback):
@@ -41,6 +42,7 @@ class UserNodeTimelineTab(TimelineTab):
         self._refresh()
 
     def collect_trace(self) -> None:
+        """Start collecting the lab's messages without opening the tab."""
         if self._timeline is None:
             store = self._store
             self._timeline = UserNodeTimeline(
@@ -50,6 +52,7 @@ class UserNodeTimelineTab(TimelineTab):
             self._attach_live_timeline(self._timeline)
 
     def restart_trace(self) -> None:
+        """Start the timeline afresh, because the dashboard was suspended and has missed messages."""
         if self._timeline is not None:
             self._timeline.restart()
 
@@ -57,16 +60,19 @@ class UserNodeTimelineTab(TimelineTab):
         return load_recorded_timeline(path, self._save_export)
 
     def _add_events(self, events: tuple[Event, ...]) -> None:
-        """Add events to the trace, and redraw at once if the user is likely to be expecting their messages."""
+        """Add events to the timeline.
+
+        New messages normally appear at the next periodic redraw. They appear at once if the lab is frozen, or if the
+        user has just intervened, for example by delivering a held message.
+        """
         assert self._timeline is not None, "events are received only while tracing"
         self._timeline.add_events(events)
-        self._expects_messages |= any(
+        self._has_intervened |= any(
             isinstance(event, MessagesManipulated | InterceptionChanged | FreezeChanged) for event in events
         )
         has_messages = any(isinstance(event, MessagesLogged) for event in events)
-        # The user expects messages while the lab is frozen, and just after an intervention.
-        if has_messages and (self._expects_messages or self._store.view.frozen):
-            self._expects_messages = False
+        if has_messages and (self._has_intervened or self._store.view.frozen):
+            self._has_intervened = False
             self._refresh()
 
     def _refresh(self) -> None:
@@ -75,21 +81,21 @@ class UserNodeTimelineTab(TimelineTab):
 
 
 class _WaitingMessageAutoScroll(AutoScroll):
-    """Follows the waiting messages, if there are any, instead of the newest row."""
+    """Auto-scrolls to a waiting message, if there is one, instead of to the newest row."""
 
-    def _selection_after(self, new_view: DebugView) -> DebuggerState:
-        """Return the selection for the redrawn view.
+    def _next_selection(self, new_view: DebugView) -> DebuggerState:
+        """Return the screen's state with the row to select in `new_view`, the redrawn timeline.
 
-        A selected message stays selected while it is waiting. Afterwards, or if the selection follows the end of the
-        timeline, select the first of these that exists:
-        1. The message at which a breakpoint froze the lab.
-        2. The oldest waiting message.
-        3. The delivery or loss of the previously selected message.
-        4. The newest row.
+        If the user has scrolled back to an earlier row, it stays selected. Otherwise, select the first that exists:
+        1. The selected message, if it is waiting.
+        2. The waiting message at which a breakpoint froze the lab.
+        3. The oldest waiting message.
+        4. The delivery or loss of the selected message, if it was waiting until now.
+        5. The newest row.
         """
         old = self._store.mode_view(DebugView)
         ui = self._store.ui
-        state = super()._selection_after(new_view)
+        state = super()._next_selection(new_view)
         if new_view.branch is old.branch:
             return state
         row = selection.selected_row(old, ui)
