@@ -12,8 +12,8 @@ from tui.state import Row, UiState
 class LabScreen(ModeScreen):
     """A screen that shows the cluster view.
 
-    `TITLE`, `SUMMARY` and `NARRATOR` name the entries of `LabMode.panes` that draw the title bar, the one-line cluster
-    summary below it, and the sentences below the panes.
+    The three bar IDs name the entries of `LabMode.panes` that draw the title bar, the one-line cluster summary below
+    it, and the narration below the panes.
     """
 
     TITLE_BAR_ID = "title"

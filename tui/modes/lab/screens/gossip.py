@@ -8,39 +8,42 @@ from textual.containers import Horizontal
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.painter import Pane
 
+GOSSIP_PANE = "wave"
+LIVENESS_PANE = "beliefs"
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
-SPREAD_HEIGHT_STACKED = 12  # height of the GOSSIP pane ("wave") when a small terminal shows two panes
-LIVENESS_HEIGHT_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") in that layout
+# The heights of the two panes when a small terminal shows only these, stacked one above the other.
+GOSSIP_HEIGHT_STACKED = 12
+LIVENESS_HEIGHT_MIN = 5
 
 
 class GossipScreen(LabScreen):
     PANES = (
-        Pane("wave", "GOSSIP  rumor spread"),
-        Pane("beliefs", "LIVENESS  as seen by peers"),
+        Pane(GOSSIP_PANE, "GOSSIP  rumor spread"),
+        Pane(LIVENESS_PANE, "LIVENESS  as seen by peers"),
         Pane("lag", "LAG  heartbeats behind"),
         Pane("bands", "MEMBERSHIP  per node"),
     )
 
     def body(self) -> ComposeResult:
-        yield self.framed("wave")
+        yield self.framed(GOSSIP_PANE)
         with Horizontal(id="below"):
-            yield self.framed("beliefs")
+            yield self.framed(LIVENESS_PANE)
             yield self.framed("lag")
             yield self.framed("bands")
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the IDs of the panes shown with the `focused` pane on a small terminal.
 
-        The GOSSIP and LIVENESS panes are shown together if both fit.
+        The GOSSIP and LIVENESS panes are shown together if both fit. `item_count`, the number of nodes, is not used.
         """
-        free_lines = self.size.height - BARS_HEIGHT - SPREAD_HEIGHT_STACKED
-        pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
+        free_lines = self.size.height - BARS_HEIGHT - GOSSIP_HEIGHT_STACKED
+        pair = {GOSSIP_PANE: (LIVENESS_PANE,), LIVENESS_PANE: (GOSSIP_PANE,)}
         return pair.get(focused, ()) if free_lines >= LIVENESS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the GOSSIP pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
-        wave = self.query_one("#wave").styles
+        """Give the GOSSIP pane a fixed height if the two panes are `stacked`, whatever the number of nodes."""
+        styles = self.query_one(f"#{GOSSIP_PANE}").styles
         if stacked:
-            wave.height = SPREAD_HEIGHT_STACKED
+            styles.height = GOSSIP_HEIGHT_STACKED
         else:
-            wave.clear_rule("height")
+            styles.clear_rule("height")

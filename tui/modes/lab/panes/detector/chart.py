@@ -168,11 +168,11 @@ def _draw_lane(
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
     # A gap between heartbeats gets a thin line if any detector suspected the peer in it, or if the peer had an outage.
-    long_silences = [silence for silence in history.silences if is_notable_silence(history, silence)]
-    for silence in long_silences:
+    notable_silences = [silence for silence in history.silences if is_notable_silence(history, silence)]
+    for silence in notable_silences:
         for column in axis.columns_between(silence.start_us, silence.end_us):
             canvas.put(axis.left_x + column, y, "┄", style)
-    for silence in reversed(long_silences):  # newest first, because an older caption yields to a newer one
+    for silence in reversed(notable_silences):  # newest first, because an older caption yields to a newer one
         conviction = silence.convictions.get(detector)
         if conviction is None or not (columns := axis.columns_between(conviction.at_us, silence.end_us)):
             continue

@@ -3,8 +3,8 @@
 For example, when a monitored peer is paused, its heartbeats stop and the curves rise towards the threshold line. The
 monitoring node uses only one detector, the *deciding detector*. The other three are plotted for comparison.
 
-To reduce clutter, those three curves are drawn only during a *long silence*: a gap between heartbeats in which a
-detector reached the threshold, or in which the peer was paused, down or unreachable.
+To reduce clutter, those three curves are drawn only during a *notable silence*: a gap between heartbeats in which a
+detector reached the threshold, or an unusually long gap in which the peer was paused, down or unreachable.
 
 Invariants:
 - Each column covers a period of time and shows the highest φ in it, so a short peak is never lost.
@@ -72,10 +72,10 @@ def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | N
     return [_evaluate_detectors(*longest[column]) if column in longest else None for column in range(axis.column_count)]
 
 
-def _evaluate_detectors(silence_us: Micros, segment: SilenceSegment, is_long: bool) -> PlotColumn:
+def _evaluate_detectors(silence_us: Micros, segment: SilenceSegment, is_notable: bool) -> PlotColumn:
     sample = segment.sample
     phi = {detector: sample.phi_tenths_after(silence_us, detector) / 10 for detector in DETECTOR_ORDER}
-    return PlotColumn(phi, sample.tuning.threshold, is_long)
+    return PlotColumn(phi, sample.tuning.threshold, is_notable)
 
 
 def _format_axis_label(phi: float) -> str:
@@ -83,9 +83,9 @@ def _format_axis_label(phi: float) -> str:
 
 
 class Plot:
-    """Draws the curves, the threshold line and the φ axis on `height` rows of a canvas, starting at row `top`.
+    """Draws the curves, the threshold line and the φ axis on `row_count` rows of a canvas, starting at row `top`.
 
-    `threshold` is the current threshold. In the methods, a *level* is a height in rows above φ = 0.
+    `threshold` is the current threshold. In the methods, a *height* is a number of rows above the row of φ = 0.
     """
 
     def __init__(
@@ -93,18 +93,18 @@ class Plot:
         canvas: Canvas,
         axis: TimeAxis,
         top: int,
-        height: int,
+        row_count: int,
         columns: Sequence[PlotColumn | None],
         threshold: float,
     ) -> None:
         self._canvas = canvas
         self._axis = axis
-        self._bottom = top + height - 1
-        self._top_level = height - 1  # a level is a number of rows above the bottom one
+        self._bottom = top + row_count - 1
+        self._max_height = row_count - 1
         self._columns = columns
         self._threshold = threshold
         highest_threshold = max([threshold, *(column.threshold for column in columns if column is not None)])
-        self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT_FRACTION))
+        self._phi_per_row = highest_threshold / max(1, round(self._max_height * THRESHOLD_HEIGHT_FRACTION))
 
     def draw(self, deciding_detector: str, *, ascii: bool, colour: bool) -> None:
         """Draw the plot, with the curve of `deciding_detector` in front of the others."""
@@ -115,48 +115,50 @@ class Plot:
             (HEAVY_LINE_ASCII, LIGHT_LINE_ASCII) if ascii else (HEAVY_LINE, HEAVY_LINE if colour else LIGHT_LINE)
         )
         others = [detector for detector in DETECTOR_ORDER if detector != deciding_detector]
-        levels = {detector: self._curve_levels(detector, is_continuous=False) for detector in reversed(others)}
-        levels[deciding_detector] = self._curve_levels(deciding_detector, is_continuous=True)
-        for detector, curve in levels.items():
+        heights = {detector: self._curve_heights(detector, is_continuous=False) for detector in reversed(others)}
+        heights[deciding_detector] = self._curve_heights(deciding_detector, is_continuous=True)
+        for detector, curve in heights.items():
             self._draw_curve(curve, heavy if detector == deciding_detector else light, f"detector.{detector}")
         for detector in (deciding_detector, *others):
-            self._label_curve(detector, levels[detector])
+            self._label_curve(detector, heights[detector])
 
-    def _threshold_level(self, threshold: float) -> int:
+    def _threshold_height(self, threshold: float) -> int:
         return max(1, round(threshold / self._phi_per_row))
 
-    def _curve_levels(self, detector: str, *, is_continuous: bool) -> list[int | None]:
-        """Return the level of a detector's curve in each column, or None where the curve is not drawn.
+    def _curve_heights(self, detector: str, *, is_continuous: bool) -> list[int | None]:
+        """Return the height of a detector's curve in each column, or None where the curve is not drawn.
 
-        If `is_continuous` is false, the curve is drawn only during long silences.
+        If `is_continuous` is false, the curve is drawn only during notable silences.
         """
-        levels: list[int | None] = []
+        heights: list[int | None] = []
         for column in self._columns:
             if column is None or not (is_continuous or column.is_notable_silence):
-                levels.append(None)
+                heights.append(None)
                 continue
             phi = column.phi_by_detector[detector]
-            level = min(self._top_level, round(phi / self._phi_per_row))
-            threshold_level = self._threshold_level(column.threshold)
-            levels.append(max(level, threshold_level) if phi >= column.threshold else min(level, threshold_level - 1))
-        return levels
+            height = min(self._max_height, round(phi / self._phi_per_row))
+            threshold_height = self._threshold_height(column.threshold)
+            heights.append(
+                max(height, threshold_height) if phi >= column.threshold else min(height, threshold_height - 1)
+            )
+        return heights
 
     def _draw_phi_axis(self, *, ascii: bool) -> None:
         x = self._axis.left_x - 1
-        threshold_level = self._threshold_level(self._threshold)
+        threshold_height = self._threshold_height(self._threshold)
         labels = {0: "0"}
-        if self._top_level > threshold_level:
-            labels[self._top_level] = f"{_format_axis_label(self._top_level * self._phi_per_row)}+"
-        if threshold_level >= 4 and threshold_level % 2 == 0:
-            labels[threshold_level // 2] = _format_axis_label(threshold_level // 2 * self._phi_per_row)
-        for level in range(self._top_level + 1):
-            has_tick = level in labels or level == threshold_level
-            self._canvas.put(x, self._bottom - level, ("+" if ascii else "┤") if has_tick else "│", "axis")
-        for level, text in labels.items():
-            self._canvas.put(x - 1 - len(text), self._bottom - level, text, "axis")
+        if self._max_height > threshold_height:
+            labels[self._max_height] = f"{_format_axis_label(self._max_height * self._phi_per_row)}+"
+        if threshold_height >= 4 and threshold_height % 2 == 0:
+            labels[threshold_height // 2] = _format_axis_label(threshold_height // 2 * self._phi_per_row)
+        for height in range(self._max_height + 1):
+            has_tick = height in labels or height == threshold_height
+            self._canvas.put(x, self._bottom - height, ("+" if ascii else "┤") if has_tick else "│", "axis")
+        for height, text in labels.items():
+            self._canvas.put(x - 1 - len(text), self._bottom - height, text, "axis")
         text = f"{self._threshold:g}"
-        self._canvas.put(x - 1 - len(text), self._bottom - threshold_level, text, "title")
-        self._canvas.put(1, self._bottom - self._top_level, "phi" if ascii else "φ", "title")
+        self._canvas.put(x - 1 - len(text), self._bottom - threshold_height, text, "title")
+        self._canvas.put(1, self._bottom - self._max_height, "phi" if ascii else "φ", "title")
 
     def _draw_threshold(self) -> None:
         """Draw the threshold that was in force in each column."""
@@ -164,28 +166,28 @@ class Plot:
         for index in reversed(range(len(self._columns))):
             column = self._columns[index]
             threshold = threshold if column is None else column.threshold
-            self._canvas.put(self._axis.left_x + index, self._bottom - self._threshold_level(threshold), "╍", "text")
+            self._canvas.put(self._axis.left_x + index, self._bottom - self._threshold_height(threshold), "╍", "text")
         right = self._axis.left_x + self._axis.column_count
-        self._canvas.put(right + 1, self._bottom - self._threshold_level(self._threshold), "threshold", "title")
+        self._canvas.put(right + 1, self._bottom - self._threshold_height(self._threshold), "threshold", "title")
 
-    def _draw_curve(self, levels: Sequence[int | None], glyphs: str, style: str) -> None:
+    def _draw_curve(self, heights: Sequence[int | None], glyphs: str, style: str) -> None:
         horizontal, vertical, rise_start, rise_end, fall_start, fall_end = tuple(glyphs)
         previous: int | None = None
-        for index, level in enumerate(levels):
+        for index, height in enumerate(heights):
             x = self._axis.left_x + index
-            if level is not None and previous in (None, level):
-                self._canvas.put(x, self._bottom - level, horizontal, style)
-            elif level is not None and previous is not None:
-                for between in range(min(level, previous) + 1, max(level, previous)):
+            if height is not None and previous in (None, height):
+                self._canvas.put(x, self._bottom - height, horizontal, style)
+            elif height is not None and previous is not None:
+                for between in range(min(height, previous) + 1, max(height, previous)):
                     self._canvas.put(x, self._bottom - between, vertical, style)
-                self._canvas.put(x, self._bottom - previous, rise_start if level > previous else fall_start, style)
-                self._canvas.put(x, self._bottom - level, rise_end if level > previous else fall_end, style)
-            previous = level
+                self._canvas.put(x, self._bottom - previous, rise_start if height > previous else fall_start, style)
+                self._canvas.put(x, self._bottom - height, rise_end if height > previous else fall_end, style)
+            previous = height
 
-    def _label_curve(self, detector: str, levels: Sequence[int | None]) -> None:
+    def _label_curve(self, detector: str, heights: Sequence[int | None]) -> None:
         """Write the detector's name beside the most recent peak of its curve that has free space next to it."""
         style = f"detector.{detector}"
-        for column, y in self._rising_cells(levels):
+        for column, y in self._rising_cells(heights):
             x = self._axis.left_x + column
             if detector in STEEP_DETECTORS:
                 # These curves nearly coincide and rise first, so their labels share the free space on their left.
@@ -200,13 +202,13 @@ class Plot:
                     self._canvas.put(start, y, text, f"{style}+bold")
                     return
 
-    def _rising_cells(self, levels: Sequence[int | None]) -> Iterator[tuple[int, int]]:
+    def _rising_cells(self, heights: Sequence[int | None]) -> Iterator[tuple[int, int]]:
         """Yield the (column, canvas row) positions along the rising edges of a curve, newest first."""
         # Skip rises that end below half the height of the threshold line.
-        lowest_level = max(1, self._threshold_level(self._threshold) // 2)
-        for column in reversed(range(1, len(levels))):
-            level = levels[column]
-            previous = levels[column - 1]
-            if level is not None and previous is not None and level > previous and level >= lowest_level:
-                for between in range(min(level, self._top_level - 1), max(0, previous - 1), -1):
+        lowest_height = max(1, self._threshold_height(self._threshold) // 2)
+        for column in reversed(range(1, len(heights))):
+            height = heights[column]
+            previous = heights[column - 1]
+            if height is not None and previous is not None and height > previous and height >= lowest_height:
+                for between in range(min(height, self._max_height - 1), max(0, previous - 1), -1):
                     yield column, self._bottom - between

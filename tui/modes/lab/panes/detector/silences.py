@@ -3,12 +3,14 @@
 This is the data of the φ (suspicion level) chart. For example: n1, the *observer*, received no heartbeat from n2, the
 *peer*, for 3 s. The timeout detector would *convict* n2 (mark it down) after 1 s of that silence.
 
-The input is the `PeerSample` that the observer sends a few times per second. It lists the heartbeat arrivals and the
-detectors' statistics. All times are on the lab's clock, which accounts for freezes and slow motion.
+The input is the `PeerSample` that the observer sends a few times per second, with the heartbeat arrivals and the
+detectors' statistics. A silence's length is estimated from these samples. All times are on the lab's clock, which
+accounts for freezes and slow motion.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last sample, or while the observer was paused or down.
-- The observer acts on only one detector, the *active* one. Its convictions here match the observer's real decisions.
+- The observer acts on only one detector, the *active* one. That detector's computed convictions match those that the
+  observer reported.
 """
 
 from __future__ import annotations
@@ -26,16 +28,18 @@ from tui.modes.lab.panes.detector.pair import NodePair
 
 # A longer gap between two samples means that samples were lost, together with the heartbeat arrivals that they listed.
 SAMPLE_GAP_MAX_US: Micros = 1_500 * MS
-# Arrival times are rounded, so the observer's own conviction can be dated up to this long after the silence ended.
+# Arrival times are rounded, so a reported conviction can be dated up to this long after the silence ended.
 CONVICTION_DELAY_MAX_US: Micros = 10 * MS
 
 
 class SilenceSegment(NamedTuple):
-    """The part of a silence that one `sample` covers. The detectors' statistics change with every sample.
+    """A part of a silence in which the detectors' statistics, from `sample`, are constant.
+
+    A silence is split into segments at each sample taken during it. The next heartbeat ends the last segment.
 
     Attributes:
         silent_since_us: The arrival of the last heartbeat, moved later by any time that the observer spent paused.
-        ends_at_sample: True if the segment ends when the sample was taken, false if it ends with a heartbeat.
+        ends_at_sample: True if a sample ends the segment, false if a heartbeat does.
     """
 
     start_us: Micros
@@ -107,10 +111,10 @@ def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us:
 
 
 def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Remove the convictions that result from overestimating a silence.
+    """Remove all computed convictions from the silences whose length was overestimated.
 
-    A silence was overestimated if the active detector convicts here, but did not on the observer. All detectors use the
-    same estimate, so all of that silence's convictions are removed.
+    A silence was overestimated if it has a computed conviction by the active detector, but the observer reported none.
+    The other detectors' convictions rest on the same wrong length.
     """
     # This happens when the observer is starved of CPU time, because it excludes its own pauses from the silence. If
     # a heartbeat arrives before the next sample, the pause appears in no sample. `_find_convictions` then overestimates

@@ -16,11 +16,12 @@ from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 
-# Nodes send their reports to the dashboard at different times, normally up to 250 ms apart, so an older report would
-# appear to lag. The heartbeats that fit between two reports are therefore subtracted, for a skew of up to this long.
+# Nodes report their copies to the dashboard at different times, normally up to 250 ms apart. An older report would
+# appear to lag, so it gets an allowance: lag = newest heartbeat - observed heartbeat - (skew // gossip interval + 1).
+# The skew is the time between the two reports, capped at this value.
 REPORT_SKEW_MAX_US = 500_000
 # Special values in place of a lag. Larger is worse, so `max` gives the worst value of several pairs of nodes.
-OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
+OLD_KEYS = 1_000_000  # the observer has outdated keys, although its heartbeat is current (a lag of 0 or 1)
 OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
 NEVER_SEEN = 1_000_002  # the observer has never seen the subject
 NO_DATA = -2  # the observer has no current report
@@ -29,14 +30,20 @@ SELF = -1  # the observer is the subject
 # Maps an observer and a subject to the lag in heartbeats, or to a special value.
 LagTable = dict[NodeId, dict[NodeId, int]]
 
-# These are plain tuples for speed, because each frame compares every pair of nodes.
-# Sorts copies from oldest to newest: (generation, heartbeat, -report time). Of equal heartbeats, `max` thus picks the
-# one that was reported first.
-_HeartbeatRank = tuple[int, int, int]
+# Sort keys with which `max` finds the newest copy. They are plain tuples, because each frame compares all node pairs.
+_HeartbeatRank = tuple[int, int, int]  # (generation, heartbeat, -report time), so the earliest report wins a tie
 _KeyVersionRank = tuple[int, int]  # (generation, key version)
-_NewestCopy = tuple[int, int, int, int]  # (generation, heartbeat, key version, report time)
 _LOWEST_HEARTBEAT_RANK: _HeartbeatRank = (-1, -1, 0)  # for a subject that is missing from a report
 _LOWEST_KEY_VERSION_RANK: _KeyVersionRank = (-1, -1)
+
+
+class _NewestCopy(NamedTuple):
+    """The newest state of one subject that any node has reported."""
+
+    generation: int
+    heartbeat: int
+    key_version: int
+    heartbeat_reported_us: int
 
 
 class LargestLag(NamedTuple):
@@ -57,17 +64,17 @@ def compute_lag_table(view: ClusterView) -> LagTable:
         if state is None or node.process != "up" or view.now_us - state.at_us > STATE_AGE_MAX_US:
             continue
         row: dict[NodeId, int] = {}
-        for belief in state.peer_statuses:
-            subject = belief.node
+        for observed in state.peer_statuses:
+            subject = observed.node
             generation, heartbeat, version, at_us = newest[subject]
-            if belief.generation != generation:
-                row[subject] = OLD_GENERATION if belief.generation else NEVER_SEEN
+            if observed.generation != generation:
+                row[subject] = OLD_GENERATION if observed.generation else NEVER_SEEN
                 continue
-            behind = heartbeat - belief.heartbeat
+            behind = heartbeat - observed.heartbeat
             # Heartbeats that were sent between the observer's report and the newest report do not count as lag.
             if behind and at_us > state.at_us:
                 behind = max(0, behind - min(at_us - state.at_us, REPORT_SKEW_MAX_US) // interval - 1)
-            row[subject] = OLD_KEYS if behind <= 1 and belief.version < version else behind
+            row[subject] = OLD_KEYS if behind <= 1 and observed.version < version else behind
         table[name] = row
     return table
 
@@ -96,19 +103,20 @@ def _find_newest_copies(view: ClusterView) -> dict[NodeId, _NewestCopy]:
     versions = zip(*(_rank_key_versions(state, nodes) for state in reports), strict=True)
     maxima = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
     return {
-        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in maxima
+        node: _NewestCopy(generation, heartbeat, version, -negated_us)
+        for node, (generation, heartbeat, negated_us), (_, version) in maxima
     }
 
 
 @memoize_last_per_node
 def _rank_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_HeartbeatRank, ...]:
     """Rank the heartbeat that one report, `state`, holds for each of `nodes`."""
-    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.peer_statuses}
+    known = {observed.node: (observed.generation, observed.heartbeat, -state.at_us) for observed in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_HEARTBEAT_RANK) for node in nodes])
 
 
 @memoize_last_per_node
 def _rank_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_KeyVersionRank, ...]:
     """Rank the key version that one report, `state`, holds for each of `nodes`."""
-    known = {belief.node: (belief.generation, belief.version) for belief in state.peer_statuses}
+    known = {observed.node: (observed.generation, observed.version) for observed in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_KEY_VERSION_RANK) for node in nodes])

@@ -4,7 +4,8 @@ Each voter has one row, its *lane*. Each log entry is drawn as the last digit of
 log with two entries from term 1 and three from term 2, of which the first four are committed. An entry that conflicts
 with the current leader's log is drawn as `!`.
 
-All lanes show the same range of log indexes, the *window*. A log that ends before the window shows its last entries.
+All lanes show the same range of log indexes, the *window*. A log is *lagging* if it ends before the window. Its lane
+shows its last entries instead. During a network partition, the lanes can be grouped by the *side* that each is on.
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-LAGGING_LOG_ENTRIES = 8  # the number of entries shown for a log that ends before the window
-# A log also counts as ending before the window if the window has only uncommitted entries of it, at most this many.
+LAGGING_LOG_ENTRIES = 8  # the number of entries shown for a lagging log
+# A log is also lagging if at most this many of its entries are in the window, and none of these is committed.
 LAGGING_OVERLAP_MAX = 4
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
@@ -181,9 +182,7 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     state = node.state
     if state is None:
         spans.append(("no report yet"[: layout.entry_count], "dim"))
-    elif state.last_index < layout.first_index or (
-        state.commit < layout.first_index and state.last_index < layout.first_index + LAGGING_OVERLAP_MAX
-    ):
+    elif _is_lagging(state, layout):
         spans += _render_lagging_log(state, layout, ascii=ui.ascii)
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
@@ -201,8 +200,13 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     return spans
 
 
+def _is_lagging(state: NodeState, layout: _Layout) -> bool:
+    entries_in_window = state.last_index - layout.first_index + 1
+    return entries_in_window <= 0 or (entries_in_window <= LAGGING_OVERLAP_MAX and state.commit < layout.first_index)
+
+
 def _render_lagging_log(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
-    """Draw the last entries of a log that ends before the window."""
+    """Draw the last entries of a lagging log."""
     if not state.last_index:
         return [("empty log"[: layout.entry_count], "dim")]
     where = f" ends at {state.last_index}"
