@@ -106,7 +106,7 @@ class LabController(Controller):
         }
         is_replay = hasattr(context.session, "seek")
         self.playback = PlaybackController(store, cast("Playback", context.session)) if is_replay else None
-        store.listen_to_events(self._clear_badge_when_recording_stops)
+        store.listen_to_events(self._hide_recording_indicator_on_stop)
 
     @property
     def _state(self) -> LabState:
@@ -114,10 +114,12 @@ class LabController(Controller):
 
     @property
     def _roster(self) -> Roster:
+        """The current nodes, roles and faults, against which commands are validated."""
         return build_roster(self._store.view)
 
     @property
     def _dialect(self) -> Dialect:
+        """The commands that this kind of lab accepts."""
         return self._store.view.dialect
 
     # ---- actions ----------------------------------------------------------------------------------------------------
@@ -176,7 +178,7 @@ class LabController(Controller):
             case "tune" if view.tuning is not None:
                 self._tuning_prompt.open(view.tuning)
             case "arm":
-                self._toggle_fault_keys()
+                self._toggle_keyboard_lock()
             case "workload":
                 running = view.ops is not None and view.ops.rate > 0
                 self.validate_and_send(f"workload {'off' if running else 'on'}")
@@ -185,7 +187,8 @@ class LabController(Controller):
             case _:
                 self.validate_and_send(action.command.format(T=target_list))
 
-    def _toggle_fault_keys(self) -> None:
+    def _toggle_keyboard_lock(self) -> None:
+        """Disable or re-enable the keys that inject faults."""
         self._store.dispatch(r.FlagToggled("armed"))
         self._dashboard.show_toast(
             "armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm"
@@ -276,7 +279,11 @@ class LabController(Controller):
                 self._open_inspector()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Return `ui` updated for the current cluster: its selected nodes, undo description and tuning prompt."""
+        """Return `ui` brought up to date with the cluster after a change. `before`, the previous state, is not used.
+
+        Nodes that no longer exist are deselected. The description of what the undo key would do is refreshed, and so
+        are the values in an open `tune` prompt.
+        """
         view = self._store.view
         if ui.prompt is not None and ui.prompt.kind == tuning_prompt.TUNE_COMMAND and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
@@ -285,9 +292,10 @@ class LabController(Controller):
             LabState, undo_description=describe_undo(view, self._store.client_name)
         )
 
-    # ---- text for the shell -----------------------------------------------------------------------------------------
+    # ---- clipboard, title and quit ----------------------------------------------------------------------------------
 
     def row_text(self) -> str:
+        """Return the selected row in full, for the clipboard."""
         from tui.modes.lab.copy_text import format_selected_row  # not needed for the first frame
 
         return format_selected_row(self._dashboard.focused_pane(), self._store.view, self._store.ui)
@@ -301,10 +309,12 @@ class LabController(Controller):
         )
 
     def title(self) -> str:
+        """Return the title of the terminal window."""
         status = summarize_lab(self._store.view)
         return f"{APP_NAME}: {status}" if status else APP_NAME
 
     def quit_notice(self) -> QuitNotice:
+        """Return a warning if quitting would stop the lab, with the option to keep it running."""
         store = self._store
         sentence = describe_lab_stopped_by_quit(store.view, store.ui, store.client_name)
         if not sentence:
@@ -333,13 +343,13 @@ class LabController(Controller):
         return self.playback.position if self.playback is not None else None
 
     def _repaint_if_replay_advanced(self) -> None:
-        """Poll the playback position and its search, which can both advance while no event arrives."""
+        """Repaint if the playback position or a search through the recording has advanced. Neither emits an event."""
         if self.playback is not None and self.playback.poll():
             self._dashboard.request_frame()
 
-    # ---- recording badge --------------------------------------------------------------------------------------------
+    # ---- recording indicator ----------------------------------------------------------------------------------------
 
-    def _clear_badge_when_recording_stops(self, batch: tuple[Event, ...]) -> None:
+    def _hide_recording_indicator_on_stop(self, batch: tuple[Event, ...]) -> None:
         if self._state.recording and any(
             isinstance(event, CommandDone) and event.outcome is CommandOutcome.RECORDING_STOPPED for event in batch
         ):
@@ -382,9 +392,11 @@ class LabController(Controller):
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
-        self._store.dispatch(
-            r.PromptOpened(Prompt("partition", f"{text}   enter apply · e edit · esc cancel", text, sides))
-        )
+        self._open_partition_prompt(text, sides)
+
+    def _open_partition_prompt(self, command: str, preview: tuple[PreviewLine, ...]) -> None:
+        label = f"{command}   enter apply · e edit · esc cancel"
+        self._store.dispatch(r.PromptOpened(Prompt("partition", label, command, preview)))
 
     def _handle_partition_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "enter":

@@ -27,7 +27,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 
 FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload stops, and the final checks run."
-_ROWS_TO_COPY_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
+_COPY_RENDERER_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
 
 
 class UserNodeController(LabController):
@@ -123,8 +123,8 @@ class UserNodeController(LabController):
         pane = self._dashboard.focused_pane()
         if pane == "stderr":
             return self.pane_text(1)
-        if pane in _ROWS_TO_COPY_BY_PANE:
-            return text_of(_ROWS_TO_COPY_BY_PANE[pane](self._store.view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
+        if pane in _COPY_RENDERER_BY_PANE:
+            return text_of(_COPY_RENDERER_BY_PANE[pane](self._store.view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
         return super().row_text()
 
     def pane_text(self, lines: int) -> str:

@@ -84,7 +84,7 @@ def test_byte_counts_have_at_most_four_characters(size, text):
 
 def test_narrator_and_inspector_give_a_command_that_connects():
     view = sample_servers().view
-    assert "etcdctl --endpoints=127.0.0.1:15001" in narrator.narrate(view).next_step
+    assert "etcdctl --endpoints=127.0.0.1:15001" in narrator.narrate(view).suggestion
     assert "peer 127.0.0.1:16001, proxy 127.0.0.1:17001" in joined_text(inspector.rows(view, UI, 100, 20))
 
 

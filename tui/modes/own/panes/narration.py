@@ -1,7 +1,7 @@
-"""The parts that the narrators for user-supplied nodes and for real servers share.
+"""Builds the *narration*: two rows below the panes, with the most important fact about the run and a suggestion.
 
-A narrator shows two rows below the panes: the most important fact about the run, and a suggested next step. Each
-`narrate_*` function covers one situation, and returns None if the run is not in it.
+For example: "Down: n2." and "Select n2 and press r to restart it." Each `narrate_*` function covers one situation, and
+returns None if the run is not in it. These situations apply to both user-supplied nodes and real servers.
 """
 
 from __future__ import annotations
@@ -18,41 +18,41 @@ from tui.widgets.narration import wrap_narration
 
 
 class Narration(NamedTuple):
-    """A fact about the run, and a suggested next step.
+    """A fact about the run, and a suggestion of what to do next.
 
-    `is_command` is true if the step sends a command to the lab. Such a step is not shown to a read-only client.
+    `is_command` is true if the suggestion is to send a command to the lab. A read-only client is not shown it.
     """
 
     text: str
     style: str
-    next_step: str = ""
+    suggestion: str = ""
     is_command: bool = True
 
 
 def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the rows of a narration. The next step has its own row, so that a long text cannot displace it."""
-    if not narration.next_step or (narration.is_command and ui.observer):
+    """Return the rows of a narration. The suggestion has its own row, so that a long text cannot displace it."""
+    if not narration.suggestion or (narration.is_command and ui.observer):
         return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
     fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)
-    return fit([*fact, ((f" {narration.next_step}", "text"),)], width, height, ascii=ui.ascii)
+    return fit([*fact, ((f" {narration.suggestion}", "text"),)], width, height, ascii=ui.ascii)
 
 
-def narrate_failure(view: ClusterView) -> Narration | None:
+def narrate_run_error(view: ClusterView) -> Narration | None:
     """Report an error that stopped the run itself, as opposed to a violation that a checker found."""
     return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
 
 
-def narrate_verdict(view: ClusterView, *, step_during_run: str, step_after_run: str) -> Narration | None:
-    """Report the verdict, with the next step that suits the phase of the run."""
+def narrate_verdict(view: ClusterView, *, suggestion_during_run: str, suggestion_after_run: str) -> Narration | None:
+    """Report the verdict, with the suggestion that suits the phase of the run."""
     verdict = describe_verdict(view)
     if not verdict.label:
         return None
     is_running = view.traffic.phase == traffic.PHASE_RUNNING
-    next_step = step_during_run if is_running else step_after_run
-    return Narration(f"{verdict.label}: {verdict.reason}", verdict.style, next_step, is_command=is_running)
+    suggestion = suggestion_during_run if is_running else suggestion_after_run
+    return Narration(f"{verdict.label}: {verdict.reason}", verdict.style, suggestion, is_command=is_running)
 
 
-def narrate_end(view: ClusterView) -> Narration | None:
+def narrate_shutdown(view: ClusterView) -> Narration | None:
     """Report that the lab has stopped, or that the final checks are running."""
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
@@ -61,7 +61,7 @@ def narrate_end(view: ClusterView) -> Narration | None:
     return None
 
 
-def narrate_down(names: Sequence[str]) -> Narration | None:
+def narrate_down_nodes(names: Sequence[str]) -> Narration | None:
     """Report the nodes or servers that are down, if there are any."""
     if not names:
         return None

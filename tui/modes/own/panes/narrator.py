@@ -9,9 +9,9 @@ from cluster.telemetry import traffic
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.panes.narration import (
     Narration,
-    narrate_down,
-    narrate_end,
-    narrate_failure,
+    narrate_down_nodes,
+    narrate_run_error,
+    narrate_shutdown,
     narrate_verdict,
     narration_rows,
 )
@@ -37,7 +37,7 @@ def _narrate_verdict(view: ClusterView) -> Narration | None:
         step = f"Select {down[0]} to read its stderr, and press r to restart it."
     else:
         step = f"{_TIMELINE_HINT} Press C to end the run and see the evidence."
-    return narrate_verdict(view, step_during_run=step, step_after_run=f"{_TIMELINE_HINT} Press q to quit.")
+    return narrate_verdict(view, suggestion_during_run=step, suggestion_after_run=f"{_TIMELINE_HINT} Press q to quit.")
 
 
 def _narrate_start(view: ClusterView) -> Narration | None:
@@ -68,8 +68,8 @@ def _narrate_unread_input(view: ClusterView) -> Narration | None:
     for node in view.traffic.counts.nodes:
         if node.unread_age_us >= UNREAD_WARNING_US and node.node in _nodes_in_state(view, "up"):
             waiting = f"{count(node.unread, 'line')} unread for {duration(node.unread_age_us)}"
-            next_step = f"Select {node.node} to read its stderr."
-            return Narration(f"{node.node} is not reading stdin: {waiting}.", "warn", next_step, is_command=False)
+            suggestion = f"Select {node.node} to read its stderr."
+            return Narration(f"{node.node} is not reading stdin: {waiting}.", "warn", suggestion, is_command=False)
     return None
 
 
@@ -103,13 +103,13 @@ def _nodes_in_state(view: ClusterView, state: str) -> list[str]:
 
 # Most important first. A rule returns None if it does not apply.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    narrate_failure,
+    narrate_run_error,
     _narrate_freeze,
     _narrate_verdict,
-    narrate_end,
+    narrate_shutdown,
     _narrate_start,
     _narrate_held_messages,
-    lambda view: narrate_down(_nodes_in_state(view, "down")),
+    lambda view: narrate_down_nodes(_nodes_in_state(view, "down")),
     _narrate_unread_input,
     _narrate_active_fault,
     _narrate_normal_operation,

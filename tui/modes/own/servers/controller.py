@@ -20,18 +20,19 @@ from tui.modes.own.panes import checker
 from tui.modes.own.servers.keys import DEGRADE_MENU
 from tui.modes.own.servers.names import with_server_names
 from tui.modes.own.servers.panes import links
-from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import Click
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
-# The two ways to partition servers: "partition" stalls their TCP connections, and "reject" resets and refuses them.
-_PARTITION_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
+# Two commands disconnect servers from each other. `partition` stalls their TCP connections. `reject` resets the
+# connections and refuses new ones.
+_DISCONNECT_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
-_ROWS_TO_COPY_BY_PANE = {"links": links.rows, "checker": checker.rows}
+# The panes that are copied whole, each with the function that renders it.
+_COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
 class ServersController(UserNodeController):
@@ -43,26 +44,25 @@ class ServersController(UserNodeController):
         """Do nothing, because servers have no message timeline."""
 
     def run_action(self, action: Action, key: str = "") -> None:
-        """Run a key binding. The two partition keys open a preview first."""
-        if action.name in _PARTITION_COMMAND_BY_ACTION:
-            self._preview_partition_as(_PARTITION_COMMAND_BY_ACTION[action.name])
+        """Run a key binding. The keys that disconnect servers open a preview first."""
+        if action.name in _DISCONNECT_COMMAND_BY_ACTION:
+            self._preview_disconnect(_DISCONNECT_COMMAND_BY_ACTION[action.name])
         else:
             super().run_action(action, key)
 
-    def _preview_partition_as(self, verb: str) -> None:
-        """Preview the command `verb` for the marked servers, or else for a minority that includes the leader."""
+    def _preview_disconnect(self, verb: str) -> None:
+        """Open a prompt that previews a `partition` or `reject` command and asks the user to confirm it."""
         roster = self._roster
         try:
-            sides = f"{','.join(sorted_by_number(self._choose_side(roster)))} | rest"
+            sides = f"{','.join(sorted_by_number(self._servers_to_disconnect(roster)))} | rest"
             preview = preview_command(f"partition {sides}", roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(name_servers(self._store.view, str(error)), bad=True)
             return
-        command = f"{verb} {sides}"
-        label = f"{command}   enter apply · e edit · esc cancel"
-        self._store.dispatch(r.PromptOpened(Prompt("partition", label, command, preview)))
+        self._open_partition_prompt(f"{verb} {sides}", preview)
 
-    def _choose_side(self, roster: Roster) -> Sequence[NodeId]:
+    def _servers_to_disconnect(self, roster: Roster) -> Sequence[NodeId]:
+        """Return the servers that the user has marked, or else a minority that includes the leader."""
         if self._state.marked_nodes:
             return self._state.marked_nodes
         if len(roster.voters) >= _VOTERS_FOR_MINORITY:
@@ -88,13 +88,16 @@ class ServersController(UserNodeController):
         super().click(click)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Return `ui` with its open prompt, if any, adapted to servers."""
+        """Adapt the open prompt, if any, to servers. Called after each change of the UI state from `before` to `ui`."""
         if ui.prompt is not None and (prompt := self._adapt_prompt_to_servers(ui.prompt)) != ui.prompt:
             ui = replace(ui, prompt=prompt)
         return super().reconcile(before, ui)
 
     def _adapt_prompt_to_servers(self, prompt: Prompt) -> Prompt:
-        """Use server names in a prompt, except in typed text, and leave out the faults that servers do not support."""
+        """Replace node IDs with server names in a prompt, and remove the faults that servers do not support.
+
+        Text that the user has typed is not changed.
+        """
         view = self._store.view
         prompt = replace(
             prompt, preview=tuple(line._replace(text=name_servers(view, line.text)) for line in prompt.preview)
@@ -106,19 +109,19 @@ class ServersController(UserNodeController):
         return replace(prompt, label=name_servers(view, prompt.label), value=name_servers(view, prompt.value))
 
     def row_text(self) -> str:
-        """Return the text to copy. In the SERVERS pane, copy the marked or selected servers' client addresses."""
+        """Return the selected row for the clipboard. In the SERVERS pane, return the servers' client addresses."""
         view = with_server_names(self._store.view)
         ui = self._store.ui
         pane = self._dashboard.focused_pane()
         if pane == "nodes":
             selected = target_nodes(view, ui)
             return ",".join(filter(None, (each.client_address for each in view.servers if each.node in selected)))
-        if pane in _ROWS_TO_COPY_BY_PANE:
-            return text_of(_ROWS_TO_COPY_BY_PANE[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))
+        if pane in _COPY_RENDERER_BY_PANE:
+            return text_of(_COPY_RENDERER_BY_PANE[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))
         return super().row_text() if pane == "stderr" else format_selected_row(pane, view, ui)
 
     def pane_text(self, lines: int) -> str:
-        """Return the text to copy from the focused pane, with server names in the events."""
+        """Return up to `lines` lines of the focused pane for the clipboard, with server names in the events."""
         if self._dashboard.focused_pane() == "events":
             return format_events(with_server_names(self._store.view), self._store.ui, lines)
         return super().pane_text(lines)

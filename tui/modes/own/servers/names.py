@@ -1,4 +1,4 @@
-"""Replaces node IDs (n1) with server names (etcd1) in the text that the dashboard displays."""
+"""Adapts the dashboard's text to real servers, mainly by replacing node IDs (n1) with server names (etcd1)."""
 
 from __future__ import annotations
 
@@ -52,14 +52,17 @@ def with_server_names(view: ClusterView) -> ClusterView:
     )
 
 
-def with_server_names_in_chapters(view: ClusterView, position: PlaybackProgress) -> PlaybackProgress:
-    """Return a replay's position with names in its chapters: the captions on the replay bar, as in "n2 wins term 3"."""
+def with_server_names_in_chapters(view: ClusterView, progress: PlaybackProgress) -> PlaybackProgress:
+    """Return the replay bar's data with server names in its chapters, which are captions such as "n2 wins term 3"."""
     pairs = tuple((server.node, server.name) for server in view.servers)
-    return replace(position, outline=_substitute_in_outline(pairs, position.outline))
+    return replace(progress, outline=_substitute_in_outline(pairs, progress.outline))
 
 
 def _mark_completed_starts(log: Iterable[LogLine]) -> Iterator[LogLine]:
-    """Yield the log with "running" in each UP line that completes a start. It would otherwise repeat the START line."""
+    """Yield the event log, with the text "running" in the line that reports that a started server is up.
+
+    A start is logged as a START line and then an UP line. Without this change, both would have the same text.
+    """
     starting: set[NodeId] = set()
     for line in log:
         if line.kind == "START":

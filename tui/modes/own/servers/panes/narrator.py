@@ -15,9 +15,9 @@ from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.panes.narration import (
     Narration,
-    narrate_down,
-    narrate_end,
-    narrate_failure,
+    narrate_down_nodes,
+    narrate_run_error,
+    narrate_shutdown,
     narrate_verdict,
     narration_rows,
 )
@@ -50,7 +50,7 @@ def _narrate_verdict(view: ClusterView) -> Narration | None:
     else:
         step = "Press C to end the run and see the evidence."
     return narrate_verdict(
-        view, step_during_run=step, step_after_run="Press tab to reach the CHECKER pane, or q to quit."
+        view, suggestion_during_run=step, suggestion_after_run="Press tab to reach the CHECKER pane, or q to quit."
     )
 
 
@@ -106,12 +106,12 @@ def _narrate_normal_operation(view: ClusterView) -> Narration:
 
 # Most important first.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    narrate_failure,
+    narrate_run_error,
     _narrate_freeze,
     _narrate_verdict,
-    narrate_end,
+    narrate_shutdown,
     _narrate_start,
-    lambda view: narrate_down(servers_in_state(view, "dead")),
+    lambda view: narrate_down_nodes(servers_in_state(view, "dead")),
     _narrate_active_fault,
     _narrate_normal_operation,
 )
