@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from cluster.core.types import Micros
-from cluster.telemetry.events import Event
+from cluster.telemetry.events import Event, NodeState
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.gossip.liveness import count_live_sets
@@ -64,9 +64,9 @@ def has_conflicting_entries(view: ClusterView) -> bool:
     )
 
 
-def _committed_term(state: object) -> int:
+def _committed_term(state: NodeState) -> int:
     """Return the term of the newest committed entry."""
-    return next((run.term for run in reversed(state.log) if run.first_index <= state.commit), 0)  # type: ignore[attr-defined]
+    return next((run.term for run in reversed(state.log) if run.first_index <= state.commit), 0)
 
 
 def rumour_stopped_by_partition(view: ClusterView) -> bool:

@@ -59,9 +59,9 @@ def test_long_history_is_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch
     assert all(0 < one["verdict_s"] <= one["whole_s"] and one["memory_mb"] > 10 for one in report.document["long"])
 
 
-@pytest.mark.parametrize("label", check.TRANSACTION_LOADS)
+@pytest.mark.parametrize("label", check.TRANSACTION_WORKLOADS)
 def test_transaction_history_has_the_intended_verdict(label: str) -> None:
-    generate, model = check.TRANSACTION_LOADS[label]
+    generate, model = check.TRANSACTION_WORKLOADS[label]
     operations = load_operations(read("".join(generate(500))), SkipReasons())
     result = check_workload(detect_workload(operations), operations, [model])
     is_faulty = label in ("list-append, stale reads", "list-append, one cycle", "rw-register, stale reads")
@@ -71,7 +71,7 @@ def test_transaction_history_has_the_intended_verdict(label: str) -> None:
 def test_transactions_are_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(check, "HISTORY_SPECS", ())
     monkeypatch.setattr(check, "OVERLAPPING_OPERATIONS", 20)
-    monkeypatch.setattr(check, "TRANSACTION_LOADS", {"ring": (generate_single_cycle, "serializable")})
+    monkeypatch.setattr(check, "TRANSACTION_WORKLOADS", {"ring": (generate_single_cycle, "serializable")})
     monkeypatch.setattr(check, "TARGET_TRANSACTIONS", 100)
     report = check.measure(lambda line: None, rounds=1, transactions=100)
     measured = [(one["transactions"], one["verdict"]) for one in report.document["transactions"]["ring"]]

@@ -1,10 +1,11 @@
 """Checker time and memory.
 
-Each register history is generated from a correct store and checked. Then one read in the middle is corrupted to return
-a value that was never written, and the history is checked again. Times are median CPU times over the rounds; parsing is
-timed separately.
+This benchmark checks generated histories of a correct key-value store, including one in which all operations overlap.
+Each is checked again after one read in the middle is corrupted to return a value that was never written. These times
+are median CPU times over the rounds; parsing is timed separately.
 
-With --transactions, valid and invalid transaction histories are also checked, from EDN files.
+--long adds one long single-key history. --transactions adds valid and invalid transaction histories, from EDN files.
+Each of these is checked once in a subprocess, and timed by the wall clock.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ HISTORY_SPECS = (
 )
 
 # Transaction histories: the generator, which takes the size, and the consistency model to check.
-TRANSACTION_LOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
+TRANSACTION_WORKLOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
     "list-append": (partial(generate_transactions, DatabaseSpec("append")), "strict-serializable"),
     "list-append, snapshots": (
         partial(generate_transactions, DatabaseSpec("append", "snapshot")),
@@ -183,12 +184,12 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
 
 
 def _measure_transactions(report_progress: Progress, transaction_count: int) -> Report:
-    """Time `faultline check` on each of `TRANSACTION_LOADS`, with a tenth of `transaction_count` and with all of it."""
+    """Time `faultline check` on each of `TRANSACTION_WORKLOADS`, at 10% and at 100% of `transaction_count`."""
     sizes = (max(1, transaction_count // 10), transaction_count)
     rows: dict[str, list[dict[str, Any]]] = {}
     with TemporaryDirectory() as folder:
         path = Path(folder, "history.edn")
-        for label, (generate, model) in TRANSACTION_LOADS.items():
+        for label, (generate, model) in TRANSACTION_WORKLOADS.items():
             for size in sizes:
                 report_progress(f"{label}, {size} transactions")
                 with path.open("w", encoding="utf-8") as file:
