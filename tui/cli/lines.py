@@ -65,7 +65,7 @@ QUERIES: Queries = {
     "events": (plain_text.describe_events, "the most recent events"),
 }
 # User-supplied nodes emit no telemetry, so there is less to query.
-OWN_QUERIES: Queries = {
+USER_NODE_QUERIES: Queries = {
     "": (own_plain_text.describe_status, QUERIES[""][1]),
     "nodes": (own_plain_text.describe_nodes, QUERIES["nodes"][1]),
     "faults": QUERIES["faults"],
@@ -361,7 +361,7 @@ def _find_node(view: ClusterView, name: str) -> str:
 
 
 def _select_queries(view: ClusterView) -> Queries:
-    return OWN_QUERIES if view.has_user_nodes else QUERIES
+    return USER_NODE_QUERIES if view.has_user_nodes else QUERIES
 
 
 def _format_help(topic: str, view: ClusterView) -> list[str]:

@@ -48,7 +48,7 @@ def _format_command_list() -> str:
     return "\n".join(lines).replace(_NO_BREAK, " ")
 
 
-def _format_tunable_fields() -> str:
+def _format_tunable_parameters() -> str:
     return "\n".join(f"  {field.name:<18}{field.valid_values}" for field in TUNABLE_PARAMETERS.values())
 
 
@@ -84,7 +84,7 @@ Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and o
 these changes; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
 
 \b
-{_format_tunable_fields()}
+{_format_tunable_parameters()}
 
 The report lists the outcome of every line, and every unexpected process exit with its cause. An unexpected node
 crash counts as a violation. A process that is killed externally does not affect the verdict.

@@ -178,6 +178,7 @@ class DebuggerController(Controller):
                 self._open_selection()
 
     def row_text(self) -> str:
+        """Return the selection as text, for the clipboard."""
         return format_selected_message(self._view, self._store.ui)
 
     def title(self) -> str:

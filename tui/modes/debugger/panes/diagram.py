@@ -187,11 +187,11 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
         step = step_by_node.get(node, row.step if row.kind != FOLD else row.last_step)
         line.put(x, *lifelines.node_at_step(trace, node, step).lifeline)
     if row.kind == EXTERNAL_EVENT:  # faults, process changes and invariant violations
-        _draw_fault(line, trace, row, width)
+        _draw_external_event(line, trace, row, width)
     elif row.kind == FOLD:
         _draw_fold(line, trace, row, layout, width)
     elif row.kind == LOCAL_EVENT:  # a state change that no message triggered
-        _draw_note(line, row.turns[0], layout, width)
+        _draw_local_event(line, row.turns[0], layout, width)
     elif row.kind == HELD and len(row.messages) > 1:  # messages held at a breakpoint
         _draw_held_queue(line, trace, row, layout, selected_message, width)
     else:  # includes a broadcast (FAN), responses from several nodes to one (GATHER), and lost messages (LOSS)
@@ -199,7 +199,8 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
     return line.to_row(_MARK_X + 1)
 
 
-def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) -> None:
+def _draw_external_event(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) -> None:
+    """Draw an event that comes from outside the nodes, such as a fault."""
     begins = any(
         isinstance(external.event, FaultBegan) or getattr(external.event, "state", "up") != "up"
         for external in row.events
@@ -217,11 +218,13 @@ def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) 
 
 def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int) -> None:
     first = min(layout.x_by_node.values()) + 2
-    text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.has_user_nodes), width - first - 5)
+    text = labels.first_fitting(
+        labels.fold_labels(row, has_user_nodes=trace.protocols.has_user_nodes), width - first - 5
+    )
     line.put(first, f" · {text} · ", "dim")
 
 
-def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -> None:
+def _draw_local_event(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -> None:
     """Draw a state change that no message triggered: a glyph on the lifeline, and a label beside it."""
     x = layout.x_by_node.get(turn.node)
     if x is None:

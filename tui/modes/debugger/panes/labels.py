@@ -105,19 +105,21 @@ def _user_node_message_labels(kind: str, message: ObservedMessage) -> tuple[str,
 
 
 @lru_cache(maxsize=256)
-def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...]:
+def fold_labels(row: DiagramRow, *, has_user_nodes: bool = False) -> tuple[str, ...]:
     """Return the labels for a fold (a row of collapsed routine messages), such as `68 heartbeats in 840 ms`.
 
-    Set `is_observed` if the nodes are user-supplied. Their messages are then counted under their own type names.
+    The messages of user-supplied nodes (`has_user_nodes`) are counted under their own type names.
     """
     kinds, lost = count_messages(row)
     amounts = (
-        [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _format_message_counts(kinds)
+        [f"{number:,} {kind}" for kind, number in kinds.most_common()]
+        if has_user_nodes
+        else _format_message_counts(kinds)
     )
     span_us = row.folded_rows[-1].at_us - (row.folded_rows[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
     lost_text = f", {lost:,} lost" if lost else ""
-    most_frequent = range(len(amounts) - 1, 0, -1) if is_observed else ()
+    most_frequent = range(len(amounts) - 1, 0, -1) if has_user_nodes else ()
     return (
         f"{', '.join(amounts)}{lost_text}{span}",
         *(f"{kinds.total():,} messages{lost_text}{span}: {', '.join(amounts[:kept])}, …" for kept in most_frequent),

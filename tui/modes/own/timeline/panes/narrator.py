@@ -42,7 +42,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str
             "Press e for the first message this fault dropped." * begins,
         )
     if row.kind == FOLD:
-        summary = labels.fold_labels(row, is_observed=True)[0]
+        summary = labels.fold_labels(row, has_user_nodes=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == LOCAL_EVENT:
         return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the message that caused this event."
