@@ -1,10 +1,9 @@
-"""Failure detector support for the debugger, for commands such as `why n3 suspected by n1` and `show n1 phi`.
+"""The debugger's plug-in for the failure detector, which handles `why n3 suspected by n1` and `show n1 phi`.
 
 Users can search for two events: `suspected`, when a node begins to suspect that another is down, and `cleared`, when it
-stops.
+stops. φ (phi) is the detector's suspicion level.
 
-The base class `Explainer` documents every attribute and method. A `Claim` is one line of an answer, such as "n1 begins
-to suspect n3".
+A `Turn` is one node's handling of one input. A `Claim` is one line of output, such as "n1 begins to suspect n3".
 """
 
 from __future__ import annotations
@@ -69,7 +68,7 @@ def _parse_suspicion_pattern(line: WordReader, pattern: Pattern) -> Pattern:
 
 
 def _starts_or_ends_suspicion(turn: Turn, pattern: Pattern) -> bool:
-    """Return whether `turn`, a node's handling of one input, has the event that `pattern` searches for."""
+    """Check whether `turn` has the event that `pattern` searches for."""
     return any(
         verdict.convicted == (pattern.event == SUSPECTED)
         and verdict.subject in (pattern.subjects or (verdict.subject,))
@@ -102,9 +101,11 @@ class DetectorExplainer(Explainer):
     invariants = DETECTOR_INVARIANTS
 
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
+        """List the suspicions that began or ended in a turn."""
         return describe_suspicion_changes(turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """Explain the first suspicion that began or ended in a turn. Return None if there is none."""
         verdicts = reports_of(turn, VerdictChanged)
         if not verdicts:
             return None
@@ -114,6 +115,7 @@ class DetectorExplainer(Explainer):
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
+        """Answer `why NODE suspected`, `why NODE not suspected` or `why NODE cleared`. Otherwise return None."""
         negated = pattern.is_negated
         if pattern.event not in (SUSPECTED, CLEARED) or not pattern.subjects:
             return None
@@ -132,6 +134,7 @@ class DetectorExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
+        """Explain a wrong or missing suspicion. Return None unless the violation names exactly two nodes."""
         if len(violation.detail.nodes) != 2:
             return None
         observer, subject = violation.detail.nodes
@@ -139,6 +142,7 @@ class DetectorExplainer(Explainer):
         return list(dict.fromkeys(explain(trace, observer, subject, violation.step)))
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
+        """List the nodes that suspect or have suspected `node`, and the nodes that it suspects."""
         summary = summarize_suspicions(trace, node, nodes, step)
         view = detector_at(trace, node, step)
         subjects = () if view is None else tuple(sorted_by_number(filter(view.suspects, view.subjects)))
@@ -146,6 +150,7 @@ class DetectorExplainer(Explainer):
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        """List φ and the heartbeat statistics of each node that `node` monitors, for `show NODE phi`."""
         check_gossip_is_traced(trace)
         view = detector_at(trace, node, step)
         if view is None:
@@ -158,14 +163,15 @@ class DetectorExplainer(Explainer):
         return StateListing(format_phi_table(rows), [claim for row in rows for claim in row])
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return the detector's whole state at `step` as a trace record, so that earlier steps can be discarded."""
         view = detector_at(trace, node, step)
         return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
 
 
 def _explain_last_cleared(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     """Explain the last `cleared` event that matches `pattern`, at or before `step`."""
-    hits = [hit for hit in find_matches(trace, pattern, 0) if hit.step <= step]
-    turn = find_matching_turn(trace, pattern, hits[-1]) if hits else None
+    matches = [match for match in find_matches(trace, pattern, 0) if match.step <= step]
+    turn = find_matching_turn(trace, pattern, matches[-1]) if matches else None
     if turn is None:
         return []
     # One input can end several suspicions. Explain only the first that the pattern asks about.

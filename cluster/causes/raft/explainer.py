@@ -1,7 +1,7 @@
-"""Raft support for the debugger: searches such as `role leader`, `why commit 21`, `why rejected` and `show n1 log`.
+"""The debugger's plug-in for Raft, which handles commands such as `to role leader`, `why commit 21` and `show n1 log`.
 
-The base class `Explainer` documents every attribute and method. A `Turn` is one node's handling of one input at some
-step of the run, and a `Claim` is one line of an answer.
+A `Turn` is one node's handling of one input at some step of the run, and a `Claim` is one line of the debugger's
+output. The base class `Explainer` documents the attributes.
 """
 
 from __future__ import annotations
@@ -51,15 +51,19 @@ class RaftExplainer(Explainer):
     indexes = (LogReplay,)
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        """Add the term and the other important fields of a Raft message to `summary`."""
         return summarize_raft_message(summary, cast(RaftMessage, payload))
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
+        """Let messages share a row of the diagram if they agree in term, rejection and range of entries."""
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
     def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
+        """Add the turn's Raft effects, such as a vote or a new role, to `claim`."""
         return add_raft_details(claim, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """Find the causes of a won election, a step-down or an election timeout. Return None for other turns."""
         return explain_role_change(trace, turn)
 
     def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
@@ -96,9 +100,11 @@ class RaftExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
+        """List the client requests and node states behind a violation, or return None for the default answer."""
         return explain_raft_violation(trace, violation, nodes)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+        """Describe a node's role, term and log position, for `show NODE`."""
         return [build_node_status(trace, node, step)]
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
@@ -109,6 +115,7 @@ class RaftExplainer(Explainer):
         return silent_peers_of_leader(trace, node, step)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
+        """List the log for `show NODE log`. Raise `UsageError` for the other listings, which need a simulated run."""
         if name != "log":
             raise UsageError(f"'{name}' is available only in a simulated run; use 'show NODE log' instead")
         return StateListing(describe_recorded_log(trace, node, step))
