@@ -21,7 +21,7 @@ def recording(node, term):
     return SimpleNamespace(
         path="run.flt",
         has_trace=True,
-        count=1,
+        event_count=1,
         event=lambda _: event,
         events=lambda *_: (),
         trace_batches=lambda: [TraceBatch(node, body)],

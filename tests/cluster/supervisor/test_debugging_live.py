@@ -84,7 +84,7 @@ async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
     assert (answer[SuspicionStarted].node, answer[SuspicionStarted].subject) == ("n1", "n3")
     assert answer[PhiReading].phi >= answer[PhiReading].threshold
     assert answer[HeartbeatProduced].node == "n3"
-    assert answer[HeartbeatSpread].process == "paused"
+    assert answer[HeartbeatSpread].process_state == "paused"
     assert answer[FaultStarted].fault == 1
 
 
