@@ -1,7 +1,7 @@
 """Checks a client history with the checker of its workload.
 
 A *history* is a log with one entry for the invocation and one for the result of each client operation. The *workload*,
-such as `lin-kv` (registers) or `txn-list-append`, selects the checker. `history_input` reads the history.
+such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
 """
 
 from __future__ import annotations
@@ -12,8 +12,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.check.formats import parse_entries
-from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.history_checker import STEPS_MAX, check_history
 from cluster.check.initial_values import UNSTATED
 from cluster.check.models import Value
@@ -23,7 +22,13 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_non_register
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.session.history_input import TEXT_SOURCE_NAME, OpenHistory, read_entries, source_name
+from cluster.session.history_input import (
+    TEXT_SOURCE_NAME,
+    OpenHistory,
+    open_history_file,
+    open_history_text,
+    source_name,
+)
 from cluster.text.plaintext import TextDecodeError
 
 REGISTER_WORKLOAD = "lin-kv"
@@ -33,12 +38,12 @@ class CheckOptions(NamedTuple):
     """The options of one check.
 
     Attributes:
-        model: The name of the data model of each key, or "" to infer it.
+        model: The data type of each key in a `lin-kv` history, such as "register" or "kv", or "" to infer it.
         format: The name of the input format, or "" to detect it.
         steps_max: The maximum number of steps in the checker's search for a valid order of the operations.
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         workload: The name of the workload, or "" to detect it.
-        consistency: The consistency models for transactions, if any.
+        consistency: The consistency models that transactions must satisfy, such as "strict-serializable".
     """
 
     model: str = ""
@@ -57,7 +62,7 @@ class CheckObserver:
         return nullcontext()
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
-        """Wrap `parse_entries`, unchanged, in an iterator that reports the progress of reading."""
+        """Return an iterator that yields the same `entries` and reports the progress of reading."""
         return entries
 
     def start_register_check(self, operations: int) -> Callable[[int, int], None]:
@@ -79,19 +84,16 @@ def check_file(path: str, options: CheckOptions, observer: CheckObserver) -> Reg
     """Check the history in a file, or on standard input if `path` is "-". Raise `UsageError` if it is malformed."""
     started_s = time.perf_counter()
     with translate_errors(source_name(path)):
-        skipped = SkipReasons()
         with observer.loading():
-            parser, recording = read_entries(path, options.format, skipped, observer.warn)
-        return _check(OpenHistory(path, parser, skipped, recording, parser), options, observer, started_s)
+            history = open_history_file(path, options.format, observer.warn)
+        return _check(history, options, observer, started_s)
 
 
 def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
     """Check the history in `text`. Raise `UsageError` if it is malformed."""
     started_s = time.perf_counter()
     with translate_errors(TEXT_SOURCE_NAME):
-        skipped = SkipReasons()
-        parser = parse_entries(text, options.format, skipped)
-        return _check(OpenHistory("", parser, skipped, None, parser), options, observer, started_s)
+        return _check(open_history_text(text, options.format), options, observer, started_s)
 
 
 @contextmanager
@@ -117,8 +119,8 @@ def _check(
     if options.workload:
         is_workload = options.workload != REGISTER_WORKLOAD
     else:
-        is_workload, records = peek_is_non_register(history.entries)
-        history = history._replace(entries=records)
+        is_workload, entries = peek_is_non_register(history.entries)
+        history = history._replace(entries=entries)
     check = _check_workload if is_workload else _check_registers
     return check(history, options, observer, started_s)
 
@@ -165,14 +167,11 @@ def _reject_unused_options(source: str, workload: str, options: CheckOptions) ->
 
 
 def _load_registers(history: OpenHistory, options: CheckOptions, observer: CheckObserver) -> Operations:
-    records = history.entries
-    skipped = history.skipped
     # A regular file can be reread if the fast path fails.
     if history.recorded_workload is None and history.path and Path(history.path).is_file():
-        operations = build_operations_streaming(observer.track_reading(records), options.model, skipped)
+        operations = build_operations_streaming(observer.track_reading(history.entries), options.model, history.skipped)
         if operations is not None:
             return operations
         history.close()
-        skipped = SkipReasons()
-        records, _ = read_entries(history.path, options.format, skipped, observer.warn)
-    return build_operations(observer.track_reading(records), options.model, skipped)
+        history = open_history_file(history.path, options.format, observer.warn)
+    return build_operations(observer.track_reading(history.entries), options.model, history.skipped)

@@ -1,4 +1,4 @@
-"""Opens a client history for checking. The source is a text file, standard input or a lab's recording."""
+"""Opens a client history, the log of the clients' operations, from a file, standard input, a string or a recording."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ class OpenHistory(NamedTuple):
 
     path: str  # "" if the history is not read from a file
     entries: Iterator[HistoryEntry]
-    skipped: SkipReasons  # why input was skipped; it grows as `parse_entries` is consumed
+    skipped: SkipReasons  # why input was skipped; it grows as `entries` is consumed
     recorded_workload: RecordedWorkload | None  # None unless the source is a recording
-    reader: Iterator[HistoryEntry]  # the original `parse_entries`, kept for `close` in case a caller wraps them
+    parser: Iterator[HistoryEntry]  # initially the same as `entries`, which a caller may replace with a wrapper
 
     def close(self) -> None:
         """Free the text of a partly read history."""
-        if isinstance(self.reader, Generator):
-            self.reader.close()
+        if isinstance(self.parser, Generator):
+            self.parser.close()
 
     @property
     def display_name(self) -> str:
@@ -53,7 +53,24 @@ def source_name(path: str) -> str:
     return "standard input" if path == "-" else path
 
 
-def read_entries(
+def open_history_file(path: str, format_name: str, warn: Callable[[str], None]) -> OpenHistory:
+    """Open a history file or a recording, or standard input if `path` is "-".
+
+    If `format_name` is "", detect the format.
+    """
+    skipped = SkipReasons()
+    entries, recorded_workload = _read_entries(path, format_name, skipped, warn)
+    return OpenHistory(path, entries, skipped, recorded_workload, parser=entries)
+
+
+def open_history_text(text: str, format_name: str) -> OpenHistory:
+    """Open the history in `text`. If `format_name` is "", detect the format."""
+    skipped = SkipReasons()
+    entries = parse_entries(text, format_name, skipped)
+    return OpenHistory("", entries, skipped, None, parser=entries)
+
+
+def _read_entries(
     path: str, format_name: str, skipped: SkipReasons, warn: Callable[[str], None]
 ) -> tuple[Iterator[HistoryEntry], RecordedWorkload | None]:
     """Return a history's entries, and its workload and consistency models if it is a recording (else None).
