@@ -1,13 +1,16 @@
 """The file format of a lab's recording: its header, frame checksums and frame decoding.
 
 A recording is a header line with the format version, followed by length-prefixed *frames*. A frame is a msgpack array
-that starts with a type tag and ends with a checksum, for example `["heard", [event, event], checksum]`.
+that starts with a type tag:
 
-The type tag identifies the content:
-- "heard": lab events, such as a leader change.
-- "hist": lines of the client history.
-- "turns": a batch of the debugger's *trace*, which lists the inputs that the nodes handled. Such a batch is written
-  wrapped in an empty "hist" frame, which earlier releases skip silently.
+    Content                                Frame
+    lab events, such as a leader change    ["heard", events]
+    lines of the client history            ["hist", lines, latencies]
+    a batch of the debugger's trace        ["hist", [], [], [node, body, dropped_count]]
+    the same, as a node sends it           ["turns", node, body, dropped_count]
+
+The trace lists the inputs that the nodes handled. It is written inside an empty "hist" frame because earlier releases
+skip that silently. The writer appends a checksum to each frame as one more array item.
 
 A frame is *damaged* if its checksum is wrong or it cannot be decoded. An event or frame that merely has an unknown type
 comes from a newer release, and is skipped and reported.
@@ -34,14 +37,27 @@ from cluster.telemetry.legacy import upgrade_event
 VERSION: Final = 1
 HEADER_PREFIX: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
 CURRENT_HEADER: Final = HEADER_PREFIX + b"%d\n" % VERSION
-# The start of a frame body: its msgpack array length and type tag. The checksum adds one item to the array.
+
+
+def _frame_start(tag: str, item_count: int) -> bytes:
+    """Return the first bytes of a frame body: the msgpack array header and the tag. `item_count` includes the tag."""
+    return bytes((0x90 + item_count,)) + msgspec.msgpack.encode(tag)
+
+
+# Matches the start of any frame in the table above, with or without a checksum.
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
-# The second "hist" prefix, with one more item, is that of a wrapped trace batch.
-_CHECKSUMMED_FRAME_PREFIXES: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
-_TRACE_FRAME_START: Final = b"\x94\xa5turns"
-# The start of a "hist" frame that wraps a trace batch (see `wrap_in_history_frame`).
-_WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
-_CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
+# The frames in the table above, each with one more item for the checksum.
+_CHECKSUMMED_FRAME_STARTS: Final = (
+    _frame_start("heard", 3),
+    _frame_start("hist", 4),
+    _frame_start("hist", 5),
+    _frame_start("turns", 5),
+)
+_TRACE_FRAME_START: Final = _frame_start("turns", 4)
+_WRAPPER_ITEMS: Final = b"\x90\x90\x93"  # two empty arrays, and the header of the trace batch's three items
+_WRAPPED_TRACE_START: Final = _frame_start("hist", 4) + _WRAPPER_ITEMS
+_CHECKSUMMED_WRAPPED_TRACE_START: Final = _frame_start("hist", 5) + _WRAPPER_ITEMS
+_CHECKSUM_PREFIX: Final = b"\xc4\x04"  # the msgpack header of a four-byte binary value
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
 _UNKNOWN_TYPES_SHOWN_MAX = 5
 _HEADER_PATTERN = re.compile(re.escape(HEADER_PREFIX) + rb"([1-9]\d{0,5})\n")
@@ -70,7 +86,7 @@ def wrap_in_history_frame(frame: bytes) -> bytes:
     """
     # The "turns" tag is removed, because a reader finds the next frame after damage by searching for a tag, and would
     # mistake the batch for a frame. Nodes leave enough room in a frame for the added bytes.
-    body = b"\x94" + _WRAPPED_TRACE_START + frame[HEADER_BYTES + len(_TRACE_FRAME_START) :]
+    body = _WRAPPED_TRACE_START + frame[HEADER_BYTES + len(_TRACE_FRAME_START) :]
     return len(body).to_bytes(HEADER_BYTES, "big") + body
 
 
@@ -86,7 +102,7 @@ def with_checksum(frame: bytes) -> bytes:
 
 def _is_checksum_valid(body: bytes) -> bool:
     # A frame that an earlier release wrote has no checksum, and is accepted without this check.
-    if not body.startswith(_CHECKSUMMED_FRAME_PREFIXES):
+    if not body.startswith(_CHECKSUMMED_FRAME_STARTS):
         return True
     return body[-_CHECKSUM_BYTES:-4] == _CHECKSUM_PREFIX and zlib.crc32(body[:-4]) == int.from_bytes(body[-4:], "big")
 
@@ -107,8 +123,8 @@ def decode_frame(body: bytes) -> FrameContent | None:
     """Decode a frame body. Return None if it is damaged."""
     if not _is_checksum_valid(body):
         return None
-    if body.startswith(b"\x95" + _WRAPPED_TRACE_START):
-        body = _TRACE_FRAME_START + body[1 + len(_WRAPPED_TRACE_START) : -_CHECKSUM_BYTES]
+    if body.startswith(_CHECKSUMMED_WRAPPED_TRACE_START):
+        body = _TRACE_FRAME_START + body[len(_CHECKSUMMED_WRAPPED_TRACE_START) : -_CHECKSUM_BYTES]
     try:
         message = CONTROL.decode_body(body)
     except ProtocolError:
