@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -61,8 +62,8 @@ _TIME_SLICE_S = 0.005
 _BATCH_EVENTS_MAX = 500
 # The minimum time between two batches of events.
 _BATCH_DELAY_S = 0.005
-# The minimum time if only `_DELAYABLE_EVENTS` are queued: half a dashboard frame. There can be 200 such events per
-# second, and waking the dashboard for each one is expensive.
+# The minimum time if only `_DELAYABLE_EVENTS` are queued: half of the dashboard's refresh interval. There can be 200
+# such events per second, and waking the dashboard for each one is expensive.
 _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (
     NodeState,
@@ -74,8 +75,11 @@ _DELAYABLE_EVENTS = (
     ShadowSuspicion,
 )
 
-# (client name, request number, command line, whether the client is an observer)
-CommandHandler = Callable[[str, int, str, bool], None]
+
+class CommandHandler(Protocol):
+    """Runs the command line `text` for a client. The response is a `CommandDone` event with the same `request_id`."""
+
+    def __call__(self, client_name: str, request_id: int, text: str, is_observer: bool, /) -> None: ...
 
 
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
@@ -237,9 +241,8 @@ class LabAttachServer(AttachServer[AttachedClient]):
     """The clients attached to a lab. The owner of the listening socket passes each new connection to `greet`.
 
     Args:
-        on_command: Runs a command line. The response arrives as a `CommandDone` event.
-        on_operator_left: Called with True when an operator requests the end of the lab, and with False when the last
-            operator leaves. Returns whether the lab ends.
+        on_shutdown_requested: Ends the lab, at an operator's request.
+        on_last_operator_left: May end the lab, and returns whether it does.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
 
@@ -247,13 +250,15 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self,
         event_hub: EventHub,
         on_command: CommandHandler,
-        on_operator_left: Callable[[bool], bool],
+        on_shutdown_requested: Callable[[], None],
+        on_last_operator_left: Callable[[], bool],
         on_debug_request: Callable[[SetBreakpoints | ResumeNodes], None],
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
         self.on_command = on_command
-        self._on_operator_left = on_operator_left
+        self._on_shutdown_requested = on_shutdown_requested
+        self._on_last_operator_left = on_last_operator_left
         self.on_debug_request = on_debug_request
         self.has_had_operator = False
         event_hub.listen(self._broadcast)
@@ -306,15 +311,18 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self.detach(client)
 
     def _record_departure(self, client: AttachedClient, ends_lab: bool) -> bool:
-        """Report once that a client has left. Return whether the lab ends as a result."""
+        """Emit the client's departure, unless it has already left. Return whether the lab ends as a result."""
         if client.has_left or client not in self.clients:
             return False
         client.has_left = True
         self._event_hub.emit(AttachmentChanged(now_us(), client.name, is_attached=False, observer=client.observer))
         if client.observer:
             return False
-        if ends_lab or all(other.observer or other.has_left for other in self.clients):
-            return self._on_operator_left(ends_lab)
+        if ends_lab:
+            self._on_shutdown_requested()
+            return True
+        if all(other.observer or other.has_left for other in self.clients):
+            return self._on_last_operator_left()
         return False
 
     async def close(self, within_s: float) -> None:

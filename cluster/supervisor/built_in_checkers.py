@@ -33,7 +33,7 @@ _LATENCIES_MAX = 20_000
 
 
 class BuiltInCheckers(Checkers):
-    """The checks of a lab of built-in nodes."""
+    """Takes the client history and the lab's events, and publishes the status of each check when it changes."""
 
     def __init__(
         self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
@@ -49,7 +49,7 @@ class BuiltInCheckers(Checkers):
         if now is not None:
             self._record_line(HistoryLine(-1, "info", RESET_OPERATION, "", (), now, ""))
         self._checker = LiveChecker()
-        self.stats.restart_gaps()
+        self.stats.reset_gap_meter()
         self._monitors = Monitors()
         self._queued_lines: list[tuple[Micros, int, HistoryLine, Micros]] = []
         self._lines_queued = 0
@@ -112,11 +112,14 @@ class BuiltInCheckers(Checkers):
 
     # ---- output -------------------------------------------------------------------------------------------------
 
-    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
-        """Check the history lines that have waited long enough, and emit the statuses that changed."""
+    def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
+        """Check the history lines that have waited long enough, and emit the statuses that changed.
+
+        `received_until_us` is the time up to which all history has been added. The default is `now`.
+        """
         # A client reports an invocation before it sends the operation. By the time a completion is checked, the
         # invocations of all earlier operations have therefore arrived.
-        until_us = (now if drained_us is None else drained_us) - _HOLD_BACK_US
+        until_us = (now if received_until_us is None else received_until_us) - _HOLD_BACK_US
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
             self._check_line(heapq.heappop(self._queued_lines)[2], now)
         self._forget_idle_keys(now)
@@ -136,7 +139,7 @@ class BuiltInCheckers(Checkers):
             return  # each has a single writer, and the `acked` check covers them
         if self._overflowed:
             return  # with gaps in the history, a read of a dropped write would look like a violation
-        if self._key_last_used_us.pop(line.key, None) is None and _is_key_out_of_rotation(line.key, now):
+        if self._key_last_used_us.pop(line.key, None) is None and _is_key_retired(line.key, now):
             # A completion alone belongs to an operation that was already checked.
             self._has_late_operation |= line.kind == "invoke"
             return
@@ -145,7 +148,10 @@ class BuiltInCheckers(Checkers):
         self._monitors.feed(line)
 
     def _forget_idle_keys(self, now: Micros) -> None:
-        """Finish checking the keys that had no operation for `_KEY_IDLE_US`, and discard their history."""
+        """Free the history of the keys that had no operation for `_KEY_IDLE_US`.
+
+        A key that the workload may use again keeps its last value. Any other key gets a final check and is forgotten.
+        """
         # The final check includes operations with an unknown outcome. Discarding history never turns `unknown` back
         # into `ok`, and a later operation on a discarded key makes `linearizable` unknown.
         while self._key_last_used_us:
@@ -153,7 +159,7 @@ class BuiltInCheckers(Checkers):
             if now - at_us < _KEY_IDLE_US:
                 return
             del self._key_last_used_us[key]
-            if not _is_key_out_of_rotation(key, now):
+            if not _is_key_retired(key, now):
                 self._checker.compact_key(key)
             else:
                 self._checker.finish_key(key)  # adds any violation that it finds to `violations`
@@ -182,10 +188,8 @@ def _lost_writes_detail(counts: list[AckedWritesResult]) -> ViolationDetail:
     return ViolationDetail(key=key, values=(str(acknowledged), None if present is None else str(present)), lost=lost)
 
 
-def _is_key_out_of_rotation(key: str, now: Micros) -> bool:
-    """Return whether the workload's schedule stopped using `key` at least `_KEY_IDLE_US` ago.
-
-    Only a stalled client could still use such a key, whereas any other idle key may come back into use.
-    """
+def _is_key_retired(key: str, now: Micros) -> bool:
+    """Return whether the workload moved on from `key` at least `_KEY_IDLE_US` ago, and will not return to it."""
+    # Only a stalled client could still use such a key.
     retired_us = hot_key_unused_from(key)
     return retired_us is not None and retired_us + _KEY_IDLE_US <= now

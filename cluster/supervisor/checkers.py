@@ -51,10 +51,11 @@ class Checkers(ABC):
         """Feed one of the lab's events to the checks."""
 
     @abstractmethod
-    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
+    def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
         """Emit the statuses that changed. Call this a few times per second.
 
-        All history that was sent by `drained_us` has been added (see `drain_sockets`). It defaults to `now`.
+        `received_until_us` is the time up to which all history has been added (see `drain_sockets`). The default is
+        `now`.
         """
 
     def _set_status(

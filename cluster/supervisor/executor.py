@@ -1,4 +1,4 @@
-"""Executes operator commands against a live lab, with one handler per verb.
+"""Executes operator commands against a live lab, with one handler per kind of command.
 
 The *issuer* is the name of the client that sent a command. A handler's `unresolved` parameter is the command as parsed,
 for use in error messages.

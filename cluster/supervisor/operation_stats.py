@@ -11,12 +11,15 @@ from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
 
 class OperationStats:
-    """The source of a lab's `OpsCounted` events.
+    """Accumulates the statistics for `OpsCounted` events. The lab's checkers fill it from the client history.
+
+    The history has one line for the invocation of each operation and one for its completion.
 
     Attributes:
-        counts: The number of history lines of each `HistoryLine.kind`.
-        latencies_us: The latencies since the last `take_counts`.
-        gaps: Measures the periods in which clients sent requests and none succeeded. Feed it lines in lab time.
+        counts: The number of lines of each kind: "invoke", "ok", "fail" or "info" (outcome unknown).
+        latencies_us: The latencies that the caller has appended since the last `build_event`.
+        gaps: Measures the periods in which clients sent requests and none succeeded. The caller feeds it each line,
+            with a timestamp that excludes the time for which the lab was frozen.
         target_rate: The workload's target in operations per second, for display.
         write_listeners: Each is called with the time of every acknowledged write.
     """
@@ -27,10 +30,11 @@ class OperationStats:
         self.gaps = GapMeter()
         self.target_rate = 0
         self.write_listeners: list[Callable[[Micros], None]] = []
-        self._earlier_unavailable_us = 0  # before the last `restart_gaps`
+        self._earlier_unavailable_us = 0  # before the last `reset_gap_meter`
         self._earlier_longest_gap_us = 0
 
     def count(self, line: HistoryLine) -> None:
+        """Add a line to `counts`."""
         # A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self.counts[kind] = self.counts.get(kind, 0) + 1
@@ -39,14 +43,14 @@ class OperationStats:
         for listener in self.write_listeners:
             listener(at_us)
 
-    def restart_gaps(self) -> None:
-        """Measure a new cluster after a reset. The reported totals still include the old cluster."""
+    def reset_gap_meter(self) -> None:
+        """Replace `gaps` with a new meter when the cluster is reset. Later events still include the earlier gaps."""
         self._earlier_unavailable_us = self._unavailable_us()
         self._earlier_longest_gap_us = self._longest_gap_us()
         self.gaps = GapMeter()
 
-    def take_counts(self, now: Micros) -> OpsCounted:
-        """Return the operation totals, and the latency percentiles since the previous call."""
+    def build_event(self, now: Micros) -> OpsCounted:
+        """Return the totals and the percentiles of `latencies_us`, and clear `latencies_us` for the next interval."""
         latencies_us = sorted(self.latencies_us)
         self.latencies_us = []
         return OpsCounted(

@@ -1,4 +1,4 @@
-"""Writes a lab's output files: the client history and the optional recording."""
+"""Writes a lab's output files: the log of client operations (the history), and the optional recording for replay."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from cluster.telemetry.specs import LabSpec
 
 
 class OutputFiles:
-    """The files that a lab writes: the client history and the optional recording."""
+    """The open output files. A write error stops only that file, and `report_write_failures` reports it later."""
 
     def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
         self._write_failures: list[CommandResult] = []

@@ -209,9 +209,10 @@ async def _serve(
         start = partial(lab.start, executor.execute)
     attach_server = LabAttachServer(
         event_hub,
-        executor.execute,
-        partial(_end_unless_kept, lab, end),
-        partial(handle_debug_request, lab.nodes, lab.time),
+        on_command=executor.execute,
+        on_shutdown_requested=partial(end, "the operator ended the lab"),
+        on_last_operator_left=partial(_end_unless_kept, lab, end),
+        on_debug_request=partial(handle_debug_request, lab.nodes, lab.time),
     )
     relay = DebugRelay(lab.time, attach_server, output_files.write_trace_frame)
     collector = Collector(
@@ -283,15 +284,11 @@ class _LabEnded(Exception):
     """Raised in the task group's body to cancel its tasks before the shutdown."""
 
 
-def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None], is_requested: bool) -> bool:
-    """Handle an operator's departure, and return whether the lab ends as a result.
-
-    If `is_requested`, the operator asked to end the lab, and it always ends. Otherwise the last operator has detached,
-    and the lab ends unless it is kept.
-    """
-    if not is_requested and lab.keeps_running:
+def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None]) -> bool:
+    """End the lab after its last operator has detached, unless it is set to keep running. Return whether it ends."""
+    if lab.keeps_running:
         return False
-    request_shutdown("the operator ended the lab" if is_requested else "the last operator detached")
+    request_shutdown("the last operator detached")
     return True
 
 
@@ -328,10 +325,10 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
         lab.event_hub.emit(SupervisorTick(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
-        drained_us = await drain_sockets()
-        lab.checkers.tick(now_us(), drained_us)
+        received_until_us = await drain_sockets()
+        lab.checkers.tick(now_us(), received_until_us)
         if tick % 2 == 0:
-            lab.event_hub.emit(lab.checkers.stats.take_counts(now_us()))
+            lab.event_hub.emit(lab.checkers.stats.build_event(now_us()))
         output_files.flush()
         lab.save_commit_index()
         if attach_server.has_had_operator:  # before that, no operator would see the event

@@ -1,8 +1,8 @@
 """Checks a run of user-supplied nodes (`faultline own`), and decides whether the run tested anything.
 
+The nodes are either *Maelstrom nodes*, which exchange JSON messages on stdin and stdout, or *servers* such as etcd.
 The checks use what the *router* observes: the process that carries the nodes' traffic and runs the clients. The main
-check verifies the client history, for example for linearizability (see `history_checks`). The others are `PROTOCOL`,
-`NO_CRASHES`, `AVAILABILITY` and `ELECTION_SAFETY`.
+check verifies the client history, for example for linearizability. The constants below name the other checks.
 
 A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 """
@@ -41,7 +41,7 @@ ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observ
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
-_CHECK_BY_SEVERITY = {
+_CHECK_BY_PROBLEM_KIND = {
     ProblemKind.VIOLATION: PROTOCOL,
     ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
     ProblemKind.CRASH: NO_CRASHES,
@@ -72,7 +72,7 @@ class UserNodeCheckers(Checkers):
         self._traffic = TrafficCounted(0)
         self._active_fault_ids: set[int] = set()
         # The proxies between servers attribute a drop to every partition that blocks the link.
-        self._partitions = PartitionTracker(counts_drops_once=options.servers is None)
+        self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
         self._healthy_timeouts = 0
         self._has_nemesis_acted = False
 
@@ -116,18 +116,19 @@ class UserNodeCheckers(Checkers):
                 self._partitions.record_ended(event.id)
 
     def report_problem(self, problem: Problem) -> None:
-        """Log a node's misbehavior, and fail the matching check if it is a violation."""
+        """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""
         suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
         text = problem.text.removeprefix(f"{problem.node}: ")
         self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
         if problem.kind is ProblemKind.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
-        elif check := _CHECK_BY_SEVERITY.get(problem.kind):
+        elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
             first, count = self._violations.get(check, (problem, 0))
             self._violations[check] = (first, count + 1 + problem.suppressed)
             self._emit_problem_statuses(now_us())
 
-    def tick(self, now: Micros, drained_us: Micros | None = None) -> None:
+    def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
+        """Emit the statuses that changed. `received_until_us` is unused, because the history arrives in order."""
         if self._options.workload and not self._is_finishing:
             self._emit_status(self._check.name, self._check.status(), now)
         self._emit_problem_statuses(now)
@@ -163,7 +164,7 @@ class UserNodeCheckers(Checkers):
         self._is_finishing = True
         result = await asyncio.to_thread(self._check.finish)
         now = now_us()
-        self._publish(self.stats.take_counts(now))
+        self._publish(self.stats.build_event(now))
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)

@@ -136,7 +136,7 @@ class UserNodeLab(Lab):
     # ---- phases -----------------------------------------------------------------------------------------------------
 
     def start(self, execute: ExecuteCommand) -> None:
-        """Start the run. The nemesis injects its faults through `execute`."""
+        """Start the run. The nemesis injects its faults by passing command lines to `execute`."""
         self.emit_initial_state()
         self.tasks.create_task(self._start(execute))
 

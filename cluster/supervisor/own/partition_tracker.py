@@ -8,8 +8,9 @@ from typing import Final
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.script.results import repetition_client_name
 
-NEMESIS: Final = "nemesis"  # the `FaultBegan.by` of randomly injected faults
-# The start of the `FaultBegan.by` of faults that an `every` command repeats.
+# `FaultBegan.by` names the issuer of a fault. The nemesis is the issuer that injects faults at random.
+NEMESIS: Final = "nemesis"
+# The prefix of the issuer's name if the `every` command injects the fault repeatedly.
 _REPEATED_FAULT_PREFIX = repetition_client_name(0).removesuffix("0")
 _PARTITION_KINDS = ("cut", "isolate", "reject")
 
@@ -18,11 +19,12 @@ class PartitionTracker:
     """Remembers the partitions of one run.
 
     Args:
-        counts_drops_once: Whether a message that two partitions block is attributed to only one of them.
+        blames_one_partition: Whether a message that two partitions block counts as a drop for only one of them. If so,
+            the other partition can show no drops although it was effective.
     """
 
-    def __init__(self, *, counts_drops_once: bool) -> None:
-        self._counts_drops_once = counts_drops_once
+    def __init__(self, *, blames_one_partition: bool) -> None:
+        self._blames_one_partition = blames_one_partition
         self._partitions: dict[int, FaultBegan] = {}
         self._active: set[int] = set()
         self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
@@ -37,15 +39,18 @@ class PartitionTracker:
             return
         self._partitions[fault.id] = fault
         self._active.add(fault.id)
-        if len(self._active) > 1 and self._counts_drops_once:
+        if len(self._active) > 1 and self._blames_one_partition:
             self._overlapped |= self._active
 
     def record_ended(self, fault_id: int) -> None:
         self._active.discard(fault_id)
 
     def find_without_drops(self, drops_by_fault: Mapping[int, int]) -> int | None:
-        """Return the fault ID of a partition that dropped nothing, or None."""
-        # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
+        """Return the fault ID of a partition that dropped nothing, or None.
+
+        Some partitions can lack drops for a harmless reason: a random or repeated one may be cut short, and the drops
+        of an overlapping one may be counted for another. These are all accepted if any one of them dropped a message.
+        """
         pooled = {
             fault.id
             for fault in self._partitions.values()

@@ -78,7 +78,7 @@ class ServerLab(UserNodeLab):
         self.router.send(control.SetServerPlan(plan, partitions))
 
     def _start_adapter(self, adapter: str) -> None:
-        node = self.launcher.adapters.get(adapter)
+        node = self.launcher.node_by_adapter.get(adapter)
         if (
             node is not None
             and self.fleet.should_run(node)
@@ -99,13 +99,13 @@ class ServerLab(UserNodeLab):
         name = self.launcher.display_name(exit.process)
         log = f"(see {self.launcher.log_path(exit.process)})"
         if self.phase == traffic.PHASE_STARTING:
-            is_clean = exit.exit_code == 0 and exit.process not in self.launcher.adapters
+            is_clean = exit.exit_code == 0 and exit.process not in self.launcher.node_by_adapter
             advice = "; a server must stay in the foreground" if is_clean else ""
             self._fail(f"{name} {status} during startup{cause}{advice} {log}")
-        elif exit.process in self.launcher.adapters:  # many adapters exit when a fault breaks their connection
+        elif exit.process in self.launcher.node_by_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(
-                control.Problem(self.launcher.adapters[exit.process], control.ProblemKind.WARNING, text)
+                control.Problem(self.launcher.node_by_adapter[exit.process], control.ProblemKind.WARNING, text)
             )
             self.tasks.create_task(self._restart_adapter(exit.process))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault

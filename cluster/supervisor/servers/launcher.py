@@ -24,11 +24,13 @@ from cluster.telemetry.servers import ServerInfo, ServerPort
 
 
 class ServerLauncher(UserNodeLauncher):
-    """Assigns ports and data directories to the servers, and builds the launch of each process.
+    """Assigns ports and data directories to the servers, and builds the start parameters (`Launch`) of each process.
+
+    The parameters include an `epoch`, which increases each time that the process is started.
 
     Attributes:
         servers: The servers by node ID, with the placeholders for ports and directories filled in.
-        adapters: The node ID of each adapter's server, by the adapter's process name.
+        node_by_adapter: Maps an adapter's process name to the node ID of its server.
     """
 
     def _register_processes(self) -> None:
@@ -37,13 +39,13 @@ class ServerLauncher(UserNodeLauncher):
         free_ports = iter(self._resources.server_ports)
         self._allocations = {server.node: self._allocate(server, free_ports) for server in file.servers}
         self.servers = {server.node: server for server in expand_servers(file, self._allocations, self._resources.run)}
-        self.adapters = {
+        self.node_by_adapter = {
             adapter_process_name(node): node
             for node, server in self.servers.items()
             if server.client and server.client.command
         }
         super()._register_processes()
-        for adapter in self.adapters:
+        for adapter in self.node_by_adapter:
             launch = partial(self._build_adapter_launch, adapter)
             self._fleet.register(adapter, launch, is_node=False, is_external=True, can_pause=False)
 
@@ -56,8 +58,8 @@ class ServerLauncher(UserNodeLauncher):
 
     def display_name(self, process: str) -> str:
         """Return the name of a process for display, such as "etcd1" for the node n1."""
-        if process in self.adapters:
-            return adapter_process_name(self.display_name(self.adapters[process]))
+        if process in self.node_by_adapter:
+            return adapter_process_name(self.display_name(self.node_by_adapter[process]))
         return self.servers[process].name if process in self.servers else process
 
     def describe_servers(self) -> tuple[ServerInfo, ...]:
@@ -86,14 +88,17 @@ class ServerLauncher(UserNodeLauncher):
         return self._build_launch(node, node, epoch, server.command, ServerSetup(server.env, server.files))
 
     def _build_adapter_launch(self, adapter: str, epoch: int) -> Launch:
-        server = self.servers[self.adapters[adapter]]
+        server = self.servers[self.node_by_adapter[adapter]]
         assert server.client is not None
         return self._build_launch(adapter, server.node, epoch, server.client.command, None)
 
     def _build_launch(
         self, process: str, node: NodeId, epoch: int, command: tuple[str, ...], setup: ServerSetup | None
     ) -> Launch:
-        """Build the launch of a server, or of its adapter if `setup` (the server's environment and files) is None."""
+        """Build the start parameters of the server of `node`, or of its adapter.
+
+        For a server, `setup` has its environment variables and files. For an adapter, it is None.
+        """
         spec = LaunchSpec(
             node=node,
             epoch=epoch,

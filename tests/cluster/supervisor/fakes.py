@@ -99,7 +99,7 @@ class FakeLab:
         self.lab = lab = Lab(spec, place, self.event_hub, self.children, tasks, lambda _: None)
         self.observers: set[str] = set()
         self.breakpoint_hits: list[BreakpointReached] = []
-        seats = LabAttachServer(self.event_hub, lambda *_: None, lambda _: True, lambda _: None)
+        seats = LabAttachServer(self.event_hub, lambda *_: None, lambda: None, lambda: True, lambda _: None)
         self.collector = Collector(
             lab.fleet,
             self.event_hub,

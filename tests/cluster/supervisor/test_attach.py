@@ -67,11 +67,12 @@ class Room:
         self.event_hub = EventHub()
         self.event_hub.emit(opened())
         self.asked: list[tuple[str, int, str, bool]] = []
-        self.deserted: list[bool] = []
+        self.departures: list[str] = []
         self.seats = LabAttachServer(
             self.event_hub,
             lambda *asked: self.asked.append(asked),
-            lambda end: bool(self.deserted.append(end)) or ends,
+            lambda: self.departures.append("shutdown requested"),
+            lambda: bool(self.departures.append("last operator left")) or ends,
             lambda _: None,
         )
 
@@ -200,7 +201,7 @@ async def test_command_burst_yields_to_the_event_loop(monkeypatch: pytest.Monkey
     seat.received(Goodbye())
     assert len(room.asked) == 1
     turns = 0
-    while not room.deserted:
+    while not room.departures:
         await asyncio.sleep(0)
         turns += 1
     assert [request for _, request, *_ in room.asked] == list(range(30))
@@ -329,13 +330,13 @@ async def test_last_operator_stops_the_lab_and_stays_connected() -> None:
     (ada, at_ada), (bob, at_bob) = room.attach("ada"), room.attach("bob")
     room.attach("eve", observer=True)
     ada.received(Goodbye())
-    assert room.deserted == []
+    assert room.departures == []
     assert at_ada.closed
     bob.received(Goodbye())
-    assert room.deserted == [False]
+    assert room.departures == ["last operator left"]
     assert not at_bob.closed  # it waits for the lab's final event
     bob.received(Goodbye())  # a repeated goodbye is ignored
-    assert room.deserted == [False]
+    assert room.departures == ["last operator left"]
 
 
 async def test_observer_cannot_stop_the_lab() -> None:
@@ -343,7 +344,7 @@ async def test_observer_cannot_stop_the_lab() -> None:
     room.attach("ada")
     eve, at_eve = room.attach("eve", observer=True)
     eve.received(Goodbye(stops_lab=True))
-    assert room.deserted == []
+    assert room.departures == []
     assert at_eve.closed
 
 
@@ -352,7 +353,7 @@ async def test_operator_can_stop_the_lab_for_everyone() -> None:
     ada, _ = room.attach("ada")
     room.attach("bob")
     ada.received(Goodbye(stops_lab=True))
-    assert room.deserted == [True]
+    assert room.departures == ["shutdown requested"]
 
 
 async def test_broken_connection_detaches_the_client_once() -> None:
@@ -362,7 +363,7 @@ async def test_broken_connection_detaches_the_client_once() -> None:
     ada.ended()
     ada.ended()
     assert room.event_hub.view.clients == ("bob",)
-    assert room.deserted == []
+    assert room.departures == []
     again, _ = room.attach("ada")
     assert again.name == "ada"
 
@@ -400,7 +401,7 @@ async def test_paused_client_stays_attached_and_gets_a_fresh_view() -> None:
     room.event_hub.emit(_event(30_000))
     ada.flush()
     assert at_ada.heard[-1] == _event(30_000)
-    assert room.deserted == []
+    assert room.departures == []
 
 
 async def test_paused_client_still_receives_lab_closed() -> None:

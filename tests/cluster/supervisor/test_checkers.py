@@ -99,9 +99,9 @@ def test_nothing_is_checked_until_all_sockets_were_read() -> None:
     """One event loop iteration took ten seconds, and the writer's socket was not readable when it began."""
     bench = Bench()
     bench.tell(*READ_A, now=1_000)
-    bench.checkers.tick(LATER, drained_us=900)
+    bench.checkers.tick(LATER, received_until_us=900)
     bench.tell(*WRITE, now=LATER)
-    bench.checkers.tick(2 * LATER, drained_us=2 * LATER)
+    bench.checkers.tick(2 * LATER, received_until_us=2 * LATER)
     state, _, checked = bench.light("linearizable")
     assert (state, checked > 0) == ("ok", True)
 
@@ -257,16 +257,16 @@ def test_operations_are_counted_by_outcome() -> None:
     bench.checkers.stats.target_rate = 40
     swap = HistoryLine(4, "fail", "cas", "k", ("a", "b"), 70, "n1", NOT_SWAPPED)
     bench.tell(*WRITE, *READ_A, _line(3, "info", "write", "c", 60), _line(3, "fail", "read", None, 65), swap)
-    counted = bench.checkers.stats.take_counts(80)
+    counted = bench.checkers.stats.build_event(80)
     assert (counted.invoked, counted.ok, counted.failed, counted.unknown, counted.rate) == (2, 3, 1, 1, 40)
 
 
 def test_latencies_cover_the_last_interval() -> None:
     bench = Bench()
     bench.checkers.add_history(HistoryBatch((), tuple(range(1, 101))), 0)
-    counted = bench.checkers.stats.take_counts(1)
+    counted = bench.checkers.stats.build_event(1)
     assert (counted.p50_us, counted.p99_us) == (51, 100)
-    assert (bench.checkers.stats.take_counts(2).p50_us, bench.checkers.stats.take_counts(2).p99_us) == (0, 0)
+    assert (bench.checkers.stats.build_event(2).p50_us, bench.checkers.stats.build_event(2).p99_us) == (0, 0)
 
 
 def test_latencies_are_bounded() -> None:
@@ -333,5 +333,5 @@ def test_longest_gap_and_total_are_separate_and_survive_a_reset() -> None:
         bench.tell(_line(1, "invoke", "write", str(number), begin_us), _line(1, "ok", "write", str(number), end_us))
     bench.checkers.tick(LATER)
     bench.checkers.reset(LATER)
-    counted = bench.checkers.stats.take_counts(LATER)
+    counted = bench.checkers.stats.build_event(LATER)
     assert (counted.longest_gap_us, counted.unavailable_us) == (250_000, 450_000)
