@@ -42,7 +42,7 @@ def predict_loss_warning(command: BaseCommand, roster: Roster) -> str | None:
 
 
 def _warning_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
-    """Return the command's warning, with `any` fixed to the node at `roster.random_index`."""
+    """Return the command's warning, with `any` fixed to the node at `roster.draw`."""
     resolved = command.resolved(roster)
     match resolved:
         case model.Wipe(targets=targets):

@@ -1,7 +1,7 @@
 """Resolves target expressions such as `leader` or `minority` to nodes, using a `Roster`: a snapshot of the cluster.
 
 An expression may name other nodes a moment later, but the same roster always gives the same result. That includes the
-random target `any`, whose random number is part of the roster (`Roster.random_index`).
+random target `any`, whose random number is part of the roster (`Roster.draw`).
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
     """A snapshot of the cluster's nodes, roles and faults.
 
     Attributes:
-        faults: The ids of the active faults.
-        blocked_links: The directed links that are partitioned.
-        failed_disks: The nodes whose disks hang or fail.
-        random_index: Selects the node for `any` from `running`, modulo its length.
+        faults: The IDs of the active faults.
+        severed: The directed links that a partition blocks.
+        diskless: The nodes that cannot write to disk, because a fault makes the disk hang or fail.
+        draw: A random number that selects the node for `any`: `running[draw % len(running)]`.
     """
 
     nodes: tuple[NodeId, ...]

@@ -1,6 +1,8 @@
-"""Parses changes to the tunable parameters of gossip and the failure detector, and applies them to a node's `Policy`.
+"""Parses and applies changes to the parameters of gossip and the failure detector, such as `threshold`.
 
-`tunable_parameters` lists the parameters. A `Tuning` holds the value of each, for display and for recordings.
+A user changes a parameter with the `tune` command, or with the `--set` option at startup. The change is applied to a
+`Policy`, the complete configuration of a node. A `Tuning` is a copy of just these parameters, for display and for
+recordings.
 
 Invariant: an unknown parameter or an invalid value is rejected, with the valid choices, before anything changes.
 """
@@ -29,12 +31,12 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 # stored files all use this form.
 TuningChange = tuple[str, str]
 
-# `Tuning.std_floor_us` as a percentage of the gossip interval. Every timing profile uses this ratio.
+# When the gossip interval changes, `std_floor_us` becomes this percentage of it, or its default if that is larger.
+# The presets of `--profile` use the same ratio.
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that `Tuning.is_plausible` accepts. It exceeds the limits of `tune`, because the `set`
-# command can assign this much to a policy attribute.
+# The longest duration that any command can assign, and thus the longest that a valid recording can contain.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
@@ -47,8 +49,8 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
     timeout_us: Micros
     fanout: int
     interval_us: Micros
-    # The minimum deviation of heartbeat intervals with which the suspicion level φ is computed. It is derived from
-    # `interval_us`, not tuned.
+    # The minimum standard deviation of heartbeat intervals that the detector assumes when it computes its suspicion
+    # level φ. It is derived from `interval_us`.
     std_floor_us: Micros
 
     @classmethod
@@ -101,9 +103,10 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
         )
 
 
-# The policy attributes that are derived from the gossip interval.
+# The `Policy` attributes that follow the gossip interval. The detector assumes a heartbeat interval of
+# `first_estimate_us` until it has measured one.
 _INTERVAL_DEPENDENT_ATTRIBUTES = ("first_estimate_us", "std_floor_us")
-# Every policy attribute that a change can affect.
+# Every `Policy` attribute that a change can affect.
 TUNABLE_ATTRIBUTES = (*(parameter.policy_attribute for parameter in _PARAMETERS), *_INTERVAL_DEPENDENT_ATTRIBUTES)
 
 
@@ -139,10 +142,8 @@ def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:
 
 
 def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
-    """Change the gossip interval, and with it the detector's initial interval estimate and minimum deviation.
-
-    The minimum deviation never falls below its default, because scheduling jitter does not shrink with the interval.
-    """
+    """Return a copy of `policy` with a new gossip interval and matching `_INTERVAL_DEPENDENT_ATTRIBUTES`."""
+    # The default is the lower limit, because scheduling jitter does not shrink with the interval.
     std_floor_us = max(DetectPolicy().std_floor_us, interval_us * _STD_FLOOR_PERCENT // 100)
     return replace(
         policy,
@@ -152,7 +153,7 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
 
 
 def attributes_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
-    """Return the policy attributes that `with_tuning` assigns for these changes."""
+    """Return the `Policy` attributes that `with_tuning` assigns for these changes."""
     attributes = [require_parameter(name).policy_attribute for name, _ in changes]
     return (*attributes, *_INTERVAL_DEPENDENT_ATTRIBUTES) if "interval_us" in attributes else tuple(attributes)
 

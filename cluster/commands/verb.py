@@ -12,17 +12,17 @@ from cluster.core.errors import UsageError
 
 
 def _no_parser(line: Line) -> BaseCommand:
-    """Raise `UsageError`. This is the default `Verb.parse`, for a verb that is declared without a parser."""
+    """Raise `UsageError`. This is the default `Verb.read`, for a verb that is declared without a parser."""
     raise UsageError("this verb has no parser: declare it with read=")
 
 
-# The values of `Verb.danger`.
+# The values of `Verb.danger`: what a command can destroy.
 DANGER_NONE = "none"
 DANGER_REVERSIBLE = "reversible"  # undo restores everything
-DANGER_MEMORY_LOSS = "residue"  # in-memory state is lost
+DANGER_MEMORY_LOSS = "residue"  # undo cannot restore the in-memory state
 DANGER_DATA_LOSS = "data"  # data on disk can be lost
 
-# The placeholders in `Verb.completions`.
+# The placeholders in `Verb.words`.
 ANY_TARGET = "T"  # nodes, and roles such as `leader`
 ANY_NON_VOTER = "N"  # including the next new node
 ANY_FAULT_ID = "ID"
@@ -32,13 +32,15 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     """A command verb, with its parser and its help.
 
     Attributes:
-        stored_name: The verb in events, JSON and repro files, such as "cut". It never changes.
-        parse: Turns the arguments into a command, and raises `UsageError` if they are invalid.
+        verb: The name under which events, JSON and repro files store the command, such as "cut". It never changes.
+        read: The parser. It turns the arguments into a command, and raises `UsageError` if they are invalid.
+        usage: The syntax, such as "set NAME VALUE".
         group: The section of the help that lists the verb.
-        undo_help: Describes the effect of undoing the command.
-        completions: The candidates for its arguments: literal words, and placeholders such as `ANY_TARGET`.
-        accepts_duration: Whether the command can end in a duration, such as `for 3s`.
-        display_name: Replaces `stored_name` in help and on screens, such as "partition".
+        danger: One of the `DANGER_` constants.
+        undo: Help text that describes the effect of undoing the command.
+        words: The completion candidates for the arguments: literal words, and placeholders such as `ANY_TARGET`.
+        lasts: Whether the command accepts a duration, such as `for 3s`.
+        display_name: The name in help and on screens, such as "partition", if it differs from `verb`.
         aliases: Further spellings that the parser accepts.
     """
 

@@ -51,7 +51,7 @@ CANNOT_DELAY_TEXT: Final = (
 
 
 class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
-    """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute(line)`.
+    """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute_live(line)`.
 
     Args:
         write: Writes the output file of a command that saves one.
@@ -191,7 +191,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     @property
     def held(self) -> tuple[int, ...]:
-        """The ids of the held messages, in the order in which their receivers stopped."""
+        """The IDs of the held messages, in the order in which their receivers stopped."""
         return tuple(self._held)
 
     # ---- commands -----------------------------------------------------------------------------------------------

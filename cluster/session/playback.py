@@ -1,4 +1,4 @@
-"""Replays a lab's recording as a `Session`, with pause, step, seek and speed control.
+"""Replays a lab's recording through the same interface as a live lab (`Session`), with seeking and speed control.
 
 Applying the recorded events in order builds the *view*: the state of the lab at the playback time. The events stay in
 the file, and only a limited number of earlier views are kept, as *checkpoints*. For example, a seek to event 1,200

@@ -1,6 +1,6 @@
-"""Builds the `LabSpec` that runs a server file, for the command line and the Python API.
+"""Builds the `LabSpec` of a lab of real servers, such as etcd, for the command line and the Python API.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+The user describes the servers in a TOML file, the *server file*.
 """
 
 from __future__ import annotations
@@ -47,10 +47,13 @@ def build_server_spec(
 
     Args:
         workload: Overrides the file's workload. With `NO_WORKLOAD`, the servers run only for the user's own clients.
+        rate: The operations per second of all workload clients together.
         clients: The number of workload clients. If 0, two are started for each server whose entry in the file has a
             `client` key.
+        record: The path of the recording to write, or "" for none.
+        keep: Whether the lab keeps running after the last operator detaches.
         allow_external: Whether servers may listen on addresses other than loopback.
-        options: The options that apply to every lab of user-supplied nodes, such as `nemesis` and `log_dir`.
+        options: The remaining options of `faultline own`, such as `nemesis` and `log_dir`.
 
     Raises:
         UsageError: If the file is invalid, or cannot run the workload.
@@ -85,7 +88,7 @@ def build_server_spec(
 
 
 def dialect_of(spec: LabSpec) -> Dialect:
-    """Return the *dialect* of a lab that has not started yet: the commands and targets that its script may use."""
+    """Return the commands and targets that the lab will accept, so that a script can be parsed before it starts."""
     if spec.user_nodes is None:
         return LAB
     return (
@@ -113,7 +116,7 @@ def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:
 
 
 def _substitute_valkey(server: Server) -> Server:
-    """Run the embedded Valkey instead of a Redis or Valkey server that is not on PATH."""
+    """If the server's program is Redis or Valkey and is not on PATH, return a copy that uses the embedded Valkey."""
     program, *arguments = server.command
     if program not in _REDIS_PROGRAMS or shutil.which(program, path=server.env.get("PATH")):
         return server

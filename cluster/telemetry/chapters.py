@@ -1,11 +1,11 @@
-"""Divides a recording of a lab into chapters, so that a viewer can jump from one to the next.
+"""Builds the `Outline` of a lab's recording: its chapters, and the periods with and without a leader.
 
-A chapter is a cause and its consequences, for example "n1 is killed; n2 wins term 2". Each noteworthy event gets a
-short *description* of this kind. The description normally joins the current chapter, but starts a new one if there has
-been no noteworthy event for a while. The violation of a check also starts a chapter.
+A viewer can jump from one *chapter* to the next. Each noteworthy event gets a short description, such as "n1 is
+killed", and descriptions that follow each other closely form a chapter: "n1 is killed; n2 wins term 2". The violation
+of a check also starts a chapter.
 
-To build the chapters, select events with `ChapterEventFilter` and pass them to `build_outline`. This is faster than
-replaying the whole recording.
+Select events with `ChapterEventFilter` and pass them to `build_outline`. This is faster than replaying the whole
+recording.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.
 # killed node already down, or the partition already in place.
 _EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECT_EVENTS = (e.FaultPlanChanged, e.ProcessChanged)
-DESCRIPTIONS_MAX = 6
+DESCRIPTIONS_MAX = 6  # per chapter; further ones are summarized as "and 3 more"
 
 
 class ChapterEventFilter:
@@ -71,18 +71,18 @@ class ChapterEventFilter:
 def build_outline(events: Iterable[tuple[int, e.Event]]) -> Outline:
     """Build the outline from the events that `ChapterEventFilter` selected, each paired with its 0-based index."""
     builder = _OutlineBuilder()
-    for number, event in events:
-        builder.feed(number, event)
+    for event_index, event in events:
+        builder.feed(event_index, event)
     return builder.finish()
 
 
 class _OpenChapter:
-    """A chapter that may still grow."""
+    """A chapter that may still grow. Seeking to it replays the first `events_to_replay` events of the recording."""
 
-    def __init__(self, at_us: Micros, event_count: int, *, is_violation: bool) -> None:
+    def __init__(self, at_us: Micros, events_to_replay: int, *, is_violation: bool) -> None:
         self.at_us = self.last_us = at_us
         self.cause_us: Micros = 0  # time of the first of the latest consecutive operator actions
-        self.event_count = event_count
+        self.events_to_replay = events_to_replay
         self.is_violation = is_violation
         self.descriptions: list[str] = []
         self.omitted_descriptions = 0  # descriptions beyond `DESCRIPTIONS_MAX`
@@ -90,7 +90,7 @@ class _OpenChapter:
     def finish(self, lab_start_us: Micros) -> Chapter:
         """Return the finished chapter, with its time relative to the start of the lab."""
         more = (f"and {self.omitted_descriptions} more",) if self.omitted_descriptions else ()
-        return Chapter(self.at_us - lab_start_us, self.event_count, (*self.descriptions, *more), self.is_violation)
+        return Chapter(self.at_us - lab_start_us, self.events_to_replay, (*self.descriptions, *more), self.is_violation)
 
 
 class _OutlineBuilder:
@@ -132,16 +132,16 @@ class _OutlineBuilder:
             and isinstance(event, _EFFECT_EVENTS)
             and at_us - self._open_chapters[-1].at_us <= _EFFECT_DELAY_US
         ):
-            self._open_chapters[-1].event_count = event_index + 1
+            self._open_chapters[-1].events_to_replay = event_index + 1
         self._update_leader_spans(event_index, at_us)
 
     def finish(self) -> Outline:
         if not self._view.closed:
             self._note_lost_leader(self._view.latest_event_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
-        led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._leader_spans)
+        spans = tuple(LeaderSpan(max(0, span.at_us - zero_us), span.term) for span in self._leader_spans)
         return Outline(
-            tuple(chapter.finish(zero_us) for chapter in self._open_chapters), led, is_uneventful=self._is_uneventful
+            tuple(chapter.finish(zero_us) for chapter in self._open_chapters), spans, is_uneventful=self._is_uneventful
         )
 
     def _add_description(self, event_index: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
@@ -176,7 +176,7 @@ class _OutlineBuilder:
     # ---- leadership -------------------------------------------------------------------------------------------------
 
     def _update_leader_spans(self, event_index: int, at_us: Micros) -> None:
-        """Start a new leader span if the leader changed or was lost."""
+        """Start a new `LeaderSpan`, a period with one leader or none, if the leader changed or was lost."""
         leader_terms = self._view.leader_terms
         has_leader = bool(leader_terms) and not leader_terms[-1].ended_us
         # Term 0 means "no leader" in a span, so the leaders of a system without terms are numbered instead.
@@ -198,7 +198,7 @@ class _OutlineBuilder:
         """
         if self._lost_leader is None or self._view.closed:
             return
-        number, at_us, leader_term = self._lost_leader
+        event_index, at_us, leader_term = self._lost_leader
         caused = at_us - self._open_chapters[-1].last_us < QUIET_US
         # The loss is noteworthy if no event shortly before it explains it, or if there has been no leader for
         # `QUIET_US` since.
@@ -213,7 +213,7 @@ class _OutlineBuilder:
         else:
             return
         self._lost_leader = None
-        self._add_description(number, at_us, description)
+        self._add_description(event_index, at_us, description)
 
     def _describe_election_delay(self, at_us: Micros) -> str:
         """Return the delay before a new leader was elected, such as " after 320 ms without a leader", or ""."""

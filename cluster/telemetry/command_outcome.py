@@ -21,6 +21,7 @@ class CommandOutcome(StrEnum):
     CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` schedule was cancelled
     NO_RESPONSE = "no_response"  # the run ended first
     NOT_RUN = "not_run"  # the run ended before the script line was due
+    # No command causes these two. They are reported as failed commands so that the user sees them as errors.
     RECORDING_STOPPED = "recording_stopped"  # the recording hit a write error or its size limit
     HISTORY_STOPPED = "history_stopped"  # the client history file hit a write error or its size limit
 
@@ -38,6 +39,8 @@ class CommandResult(msgspec.Struct, frozen=True):
     fault: int = 0  # the ID of the fault or `every` that the command started, or 0
 
 
+# A command raises `UsageError` to reject its input. The two exceptions below are subclasses only so that one handler
+# catches every way in which a command can end early. `classify_error` tells them apart.
 class AlreadySatisfied(UsageError):
     """The command is unnecessary, because the state that it requests already holds. This counts as success."""
 

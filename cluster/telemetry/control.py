@@ -50,7 +50,10 @@ class SetRaftPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-polic
 
 
 class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
-    """Changes the named policy `attributes` of a running node to their values in `gossip` and `detect`."""
+    """Changes some gossip and failure detector settings of a running node.
+
+    `attributes` names the settings to change, and `gossip` and `detect` hold their new values.
+    """
 
     gossip: GossipPolicy
     detect: DetectPolicy

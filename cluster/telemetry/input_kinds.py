@@ -85,7 +85,7 @@ NODES_JOINED = "nodes"
 
 TUNE = "tune"  # the settings changed
 
-TRACE_STARTED = "record"  # on a node that was already running
+TRACE_STARTED = "record"  # tracing was turned on while the node was running
 
 # Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
 _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {

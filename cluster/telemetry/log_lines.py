@@ -16,7 +16,7 @@ LOG_LINES_MAX = 1_000
 LINE_CHARS_MAX = 600
 
 
-# The values of `LogLine.kind` whose stored form differs from the tag on screen. Any other kind is its own tag.
+# The values of `LogLine.kind` that screens show under another name (see `display_tag`).
 KIND_FREEZE = "STANDS"
 KIND_CHECK = "LIGHT"
 KIND_RUMOUR = "RUMOUR"
@@ -46,7 +46,7 @@ class LogLine(msgspec.Struct, frozen=True):
     node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
 
 
-# A tag has at most seven characters.
+# The label in front of a line, of at most seven characters. Any other kind is shown as it is.
 _DISPLAY_TAGS = {
     KIND_FREEZE: "FREEZE",
     KIND_CHECK: "CHECK",

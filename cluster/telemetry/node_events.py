@@ -105,7 +105,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     telemetry_lost: int
     skew_us: Micros
     heartbeats: bytes = b""  # heartbeat arrivals since the previous state, from `heartbeat_reports.encode_report`
-    gossip: GossipStatus | None = None  # for the gossip monitors; None in older recordings
+    gossip: GossipStatus | None = None  # for checking the gossip invariants; None in older recordings
     gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
 
 
@@ -179,7 +179,7 @@ class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
 
 
 class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
-    """A chained digest of the entries that the node applied up to `index`, for the invariant monitors."""
+    """A chained digest of the entries that the node applied up to `index`, to check that all nodes agree."""
 
     node: NodeId
     at_us: Micros
@@ -189,7 +189,7 @@ class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
 
 
 class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
-    """A leader advanced its commit index. This is input for the invariant monitors."""
+    """A leader advanced its commit index. The supervisor uses this to check Raft's invariants."""
 
     node: NodeId
     at_us: Micros
@@ -248,7 +248,7 @@ class FaultPlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="fault-
 
 
 class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
-    """Input for the invariant monitors was dropped, so their checks must report unknown."""
+    """The node dropped `count` events that the invariant checks need, so those checks must report "unknown"."""
 
     node: NodeId
     at_us: Micros

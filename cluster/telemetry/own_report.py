@@ -1,4 +1,4 @@
-"""Derives the verdict of a run of user-supplied nodes, and builds the run's JSON report.
+"""Derives the verdict of a run of user-supplied nodes (`faultline own`), and builds the run's JSON report.
 
 The *verdict* is an exit code with a reason. It depends on the results of the script's lines and of the checks,
 including the *final checks* of the complete client history. A run is *vacuous* if it proves nothing even though no
@@ -70,7 +70,7 @@ def verdict_name(view: ClusterView, exit_code: int) -> str:
 
 
 def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
-    """Return the JSON report as a dict."""
+    """Return the JSON report as a dict. `exit_code` equals `verdict.code` unless the user interrupted the run."""
     view = reporter.view
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"

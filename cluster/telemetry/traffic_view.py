@@ -1,4 +1,8 @@
-"""`TrafficView`, the state of a lab of user-supplied nodes, and the reducer that builds it from the router's events."""
+"""`TrafficView`, the state of a lab of user-supplied nodes, and the reducer that builds it from events.
+
+The events come from the *router*, the process that carries every message between the nodes. The router lets the user
+intercept messages. For example, the `hold` command delays matching messages until the user releases them.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +39,13 @@ class TrafficView(msgspec.Struct, frozen=True):
     Attributes:
         failure: The error message if `phase` is `PHASE_FAILED`.
         started_us: When the workload started, which is time zero of scripts; 0 before that.
+        counts: The router's latest counters, by node, link and message type.
         messages: The newest messages, by ID.
-        held: The messages that are held now, by ID, even if `messages` no longer has them.
+        held: The messages that wait for the user to release them, by ID, even if `messages` no longer has them.
+        messages_skipped, stderr_skipped: How many messages and stderr lines are missing because of a rate limit.
+        interventions: The history of the commands with which the user manipulated messages.
+        interception: The rules that currently intercept messages.
+        result: The summary of the final checks, or None until they have run.
         is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
     """
 

@@ -1,10 +1,11 @@
-"""The wire format in which live nodes send the debugger's trace: their turns and their lost messages.
+"""The wire format in which live nodes report their activity to the debugger.
 
-A *turn* is the handling of one input by one node. It passes through these stages:
-1. The node captures it as a plain tuple (`RawTurn`), which is cheap, and encodes a batch with `encode_turn_reports`.
-2. The supervisor records and forwards the batch without decoding it.
-3. The debugger decodes each turn to a `TurnReport` with `decode_turn_reports`.
-4. `cluster.causes` merges the turns of all nodes into one trace, and assigns sequence numbers.
+There are two kinds of report. A `TurnReport` describes one *turn*, in which a node handles one input: for example, n2
+receives a vote request and sends a response. A `LossReport` describes a lost message.
+
+A node captures each turn cheaply with `capture_turn`, and encodes a batch with `encode_turn_reports`. The supervisor
+records and forwards the batch unchanged. The debugger decodes it with `decode_turn_reports`, and `cluster.causes`
+merges the reports of all nodes.
 
 Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """
@@ -44,11 +45,11 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
     """One turn of a live node.
 
     Attributes:
-        at_us: The time on the machine's clock.
-        node_time_us: The time on the node's clock.
+        at_us: The time on the host's clock, which all nodes share.
+        node_time_us: The time as the node sees it, including any injected clock skew.
         input: The input that the node handled. A node's first traced turn has no input and only reports the initial
             state. This field is then `START` for a new process, or `TRACE_STARTED` if tracing began later.
-        raft_state: The node's state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
+        raft_state: The node's role, term, vote and other `FIELDS` after the turn, or empty if none changed.
         sent: The messages sent, each with its receiver.
         write_tokens: The tokens that identify the disk writes that the turn issued.
         events: The protocol events that the turn emitted, and the changes to gossip and failure detector state.
@@ -64,7 +65,13 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
 
 
 class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False):
-    """A message from `sender` to `receiver` was lost. See `turns.LostMessage` for the fields."""
+    """A message from `sender` to `receiver` was lost.
+
+    Attributes:
+        location: The end of the link at which it was lost: "sender" or "receiver".
+        cause: A code from `turns.LostMessage.cause`, such as "cut" for a partition.
+        fault: The ID of the responsible fault, or 0.
+    """
 
     at_us: Micros
     sender: NodeId

@@ -3,11 +3,11 @@
 The main record is a *turn*: one node's handling of one input. For example, n2 receives a vote request, changes its vote
 and sends a response. Other records describe lost messages, faults and gaps in the trace.
 
-A record's `step` is its position on the debugger's timeline, where 0 is the initial state. A step usually has one turn.
-It may have none if a fault starts, or several if a paused node resumes.
+A record's `step` is its position on the debugger's timeline, where 0 is the initial state. Most steps consist of one
+turn. The start of a fault is a step without a turn, and the resumption of a paused node can be a step with several.
 
-Every message, timer, disk write and request gets an increasing number when it is created. A turn stores the number of
-its input, so causality is never inferred from timestamps.
+Messages, timers, disk writes and requests get their IDs from one counter. A turn stores the ID of its input, so
+causality is never inferred from timestamps.
 """
 
 from __future__ import annotations
@@ -29,9 +29,10 @@ from cluster.telemetry.gossip_trace import GossipTraceReport
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage
 
 Value = int | str | None
-TraceReport = RaftEvent | GossipTraceReport
+TraceReport = RaftEvent | GossipTraceReport  # an event that a node emits during a turn
 
-# The node fields whose changes a turn records, with their values before the first turn. Times exclude clock skew.
+# The node fields whose changes a turn records, with their values before the first turn. The `_us` fields are on the
+# clock that all nodes share, without the node's injected clock skew.
 _INITIAL_VALUE_BY_FIELD: Final[dict[str, Value]] = {
     "role": "follower",
     "term": 0,
@@ -52,7 +53,7 @@ INITIAL_FIELD_VALUES: Final[tuple[Value, ...]] = tuple(_INITIAL_VALUE_BY_FIELD.v
 
 # The structs below contain no reference cycles, so the garbage collector need not track them (`gc=False`).
 class SentMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message sent in `step`. If the network duplicates a message, each copy has its own `number`."""
+    """A message sent in `step`. `number` is its ID; each copy of a duplicated message has its own."""
 
     number: int
     step: int
@@ -82,10 +83,10 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class LostMessage(msgspec.Struct, frozen=True, gc=False):
-    """Message `number` will never be delivered.
+    """The message with the ID `number` will never be delivered.
 
     Attributes:
-        location: "sender" if it was never sent, or "receiver" if it was lost on arrival.
+        location: The end of the link at which it was lost: "sender" or "receiver".
         cause: Why it was lost.
             - "cut": A partition blocked the link.
             - "loss": A packet loss fault dropped it.
@@ -116,9 +117,9 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     Attributes:
         input_kind: A constant of `input_kinds`, such as `REQUEST_VOTE` or `TIMER`.
-        trigger: The number of the message, timer, disk write or request that the node handled.
-        writes: The IDs of the disk writes that the node started. A later `DISK` input has the ID of the last write that
-            completed.
+        trigger: The ID of the message, timer, disk write or request that the node handled.
+        writes: The tokens of the disk writes that the node started. The node chooses them, and a later `DISK` input
+            carries the token of the last completed write.
         reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
     """
 
@@ -149,7 +150,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_observed(self) -> bool:
-        """Whether the turn was inferred from the messages of a user-supplied node, which reports no turns."""
+        """Whether the node is user-supplied, so that the turn is known only from observing its messages."""
         return isinstance(self.input, ObservedInput)
 
     @property

@@ -171,7 +171,7 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         since_us: The time of the change on the host's clock.
         lab_us: The lab time of the change.
-        pace: The new speed: 1 is real time, and 0 is frozen.
+        pace: The new speed as a factor: 1 is real time, 0.5 is half speed, and 0 is frozen.
     """
 
     since_us: Micros
@@ -242,52 +242,60 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ClusterView(msgspec.Struct, frozen=True):
-    """The state behind every screen."""
+    """The state behind every screen. Sequences are oldest first.
+
+    Attributes:
+        now_us: The displayed time. It follows the newest event, but stops while the lab is frozen.
+        clients: The names of the attached processes, such as dashboards and scripts.
+        operators: The `clients` that may send commands.
+        kept: Whether the lab keeps running after the last operator detaches.
+        closed: The reason why the lab stopped, or "" while it runs.
+        clean: False if the lab stopped without an orderly shutdown.
+    """
 
     lab: LabOpened | None = None  # the lab's configuration; None before the first event
-    now_us: Micros = 0  # the displayed time: that of the newest event before any current freeze
+    now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
-    # The newest cluster membership that a leader reported.
-    group: MembershipReported | None = msgspec.field(default=None, name="group")
+    group: MembershipReported | None = None  # the newest cluster membership that a leader reported
     plan: FaultPlan = FaultPlan()  # the combined effect of the active link, clock and disk faults
     sides: tuple[tuple[NodeId, ...], ...] = ()  # the nodes on each side of a partition; one side if there is none
     faults: dict[int, FaultView] = {}  # the active faults, by ID
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
-    leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
+    leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")
     votes: tuple[VoteReported, ...] = ()
-    verdicts: tuple[ClassifiedSuspicion, ...] = msgspec.field(default=(), name="verdicts")
+    verdicts: tuple[ClassifiedSuspicion, ...] = ()  # the decisions of the nodes' failure detectors
     rumours: tuple[Rumour, ...] = ()
-    ops: OpsCounted | None = None  # the workload's latest totals and latency
-    acked: AckedWritesVerified | None = None  # the latest verification of the acknowledged writes
+    ops: OpsCounted | None = None  # the workload's latest operation totals and latency
+    acked: AckedWritesVerified | None = None  # the latest check that no acknowledged write was lost
     # The latest status of each check, by name.
     checks: dict[str, CheckStatusChanged] = msgspec.field(default_factory=dict, name="lights")
-    log: tuple[LogLine, ...] = ()
+    log: tuple[LogLine, ...] = ()  # the lines of the event pane
     log_total: int = 0  # the number of lines ever logged, including those that `log` no longer holds
-    series: tuple[Sample, ...] = msgspec.field(default=(), name="series")  # for the sparklines
+    series: tuple[Sample, ...] = ()  # the samples for the sparklines
     frozen: bool = False
-    clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # such as dashboards, by name
+    clients: tuple[str, ...] = msgspec.field(default=(), name="seats")
     last_command: str = ""
-    last_answer: str = msgspec.field(default="", name="last_answer")  # the response to `last_command`
+    last_answer: str = ""  # the response to `last_command`
     last_ok: bool = True  # whether `last_command` succeeded
-    lost: int = msgspec.field(default=0, name="lost")
-    closed: str = msgspec.field(default="", name="closed")  # "" while the lab runs
-    clean: bool = msgspec.field(default=True, name="clean")
-    totals: Totals = Totals()  # the counters at the last of `samples`
-    speeds: tuple[Speed, ...] = ()  # changes in the speed of lab time, oldest first
-    # `ON_NEW_LEADER` if the lab will freeze when the next leader is elected, and otherwise "".
+    lost: int = 0  # the number of events that the nodes dropped instead of reporting them
+    closed: str = ""
+    clean: bool = True
+    totals: Totals = Totals()  # the counters at the newest sample in `series`
+    speeds: tuple[Speed, ...] = ()  # changes in the speed of lab time
+    # `events.ON_NEW_LEADER` if the lab will freeze when the next leader is elected, and otherwise "".
     freeze_condition: str = msgspec.field(default="", name="until")
     commit_progress: CommitProgress = msgspec.field(default=CommitProgress(), name="waiting")
     freeze_duration_us: Micros = msgspec.field(default=0, name="stood_us")  # duration of the current freeze
-    operators: tuple[str, ...] = ()  # the attached clients that may send commands
-    kept: bool = msgspec.field(default=False, name="kept")  # after the last operator detaches
-    faults_total: int = 0  # including those that `past_faults` no longer holds
-    leader_terms_total: int = 0  # including those that `leader_terms` no longer holds
-    tunings: tuple[TuningPeriod, ...] = ()  # oldest first
-    undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
-    heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by reporting node, oldest first
-    process_changes: tuple[ProcessChange, ...] = ()  # oldest first
-    partitions: tuple[Connectivity, ...] = msgspec.field(default=(), name="partitions")  # oldest first
+    operators: tuple[str, ...] = ()
+    kept: bool = False
+    faults_total: int = 0  # the number of faults, including those that `past_faults` no longer holds
+    leader_terms_total: int = 0  # the number of terms, including those that `leader_terms` no longer holds
+    tunings: tuple[TuningPeriod, ...] = ()  # the history of the gossip and failure detector settings
+    undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted
+    heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by reporting node
+    process_changes: tuple[ProcessChange, ...] = ()
+    partitions: tuple[Connectivity, ...] = ()  # the history of the network's state, including healthy periods
     traffic: TrafficView = TrafficView()  # empty unless `has_user_nodes`
 
     @property
