@@ -174,8 +174,9 @@ def mutate_fields(event: Record) -> Iterator[Record]:
             holder[at[-1]] = value
 
 
-MARKS = {"PlanChanged": (), "LabOpened": pytest.mark.exhaustive, "MembershipReported": pytest.mark.exhaustive}
+MARKS = {"FaultPlanChanged": (), "LabOpened": pytest.mark.exhaustive, "MembershipReported": pytest.mark.exhaustive}
 KINDS = {type(event).__name__: place for place, event in enumerate(events())}
+assert MARKS.keys() <= KINDS.keys(), "an outdated name would silently mark its event type as slow"
 
 
 @pytest.mark.parametrize("kind", [pytest.param(kind, marks=MARKS.get(kind, pytest.mark.slow)) for kind in KINDS])
