@@ -41,7 +41,7 @@ def commit(index: int) -> LeaderCommit:
 
 def state(node: NodeId, at_us: int) -> NodeState:
     fields = dict.fromkeys(NodeState.__struct_fields__[: -len(NodeState.__struct_defaults__)], 0)
-    for name in ("log", "progress", "beliefs", "dropped", "rtt"):
+    for name in ("log", "progress", "peer_statuses", "dropped", "rtt"):
         fields[name] = ()  # type: ignore[assignment]
     return NodeState(**fields | {"node": node, "at_us": at_us, "role": "follower", "vote": None, "leader": None})
 

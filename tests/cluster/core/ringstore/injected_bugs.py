@@ -41,13 +41,13 @@ def answers_before_pending_replicas_know(patch: pytest.MonkeyPatch) -> None:
 
 def forgets_whose_place_it_takes(patch: pytest.MonkeyPatch) -> None:
     """Stop writing to the displaced replica as soon as the rejoined node serves reads."""
-    count = Topology._announce_filled
+    announce_streamed = Topology._announce_streamed
 
-    def at_once(self: Topology, filled: RingEntry) -> None:
-        count(self, filled)
-        self._become_normal(filled)
+    def at_once(self: Topology, entry: RingEntry) -> None:
+        announce_streamed(self, entry)
+        self._become_normal(entry)
 
-    patch.setattr(Topology, "_announce_filled", at_once)
+    patch.setattr(Topology, "_announce_streamed", at_once)
 
 
 def answers_for_others(patch: pytest.MonkeyPatch) -> None:
