@@ -155,7 +155,7 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
     ringstore: RingstorePolicy = RingstorePolicy()
     # If two consecutive clock readings are further apart than this, the node assumes that it was paused (SIGSTOP, GC,
     # suspend), and does not count the gap as silence of its peers.
-    freeze_gap_us: Micros = msgspec.field(default=100 * MS, name="freeze_gap_us")
+    freeze_gap_us: Micros = 100 * MS
 
 
 def with_gossip_interval(policy: Policy, interval_us: Micros) -> Policy:

@@ -47,7 +47,7 @@ from cluster.core.kv.ops import (
     LEASE,
     READS,
     SERIALIZABLE,
-    UNTIMED_WRITES,
+    UNTIMED_COMMANDS,
     WATCH_REQUESTS,
     Acknowledge,
     Put,
@@ -247,7 +247,7 @@ class Replica:
         self._step_raft(input, now, effects)
 
     def _on_policy_change(self, input: Retune, now: Micros, effects: list[Effect]) -> None:
-        self.gossip.retune_now(input.gossip, now)
+        self.gossip.retune_and_reschedule(input.gossip, now)
         self.detector.retune(input.detect, now)
         self._check_detector(now, effects)
 
@@ -266,7 +266,7 @@ class Replica:
                 writes.append((request.token, encode_write(operation)))
             elif reason := validation_error(operation):
                 effects.append(SendReply(request.token, Reply("fail", error=reason)))
-            elif isinstance(operation, UNTIMED_WRITES):
+            elif isinstance(operation, UNTIMED_COMMANDS):
                 writes.append((request.token, encode_write(operation)))
             elif isinstance(operation, READS):
                 reads.append((request.token, operation))

@@ -2,6 +2,9 @@
 
 An *expectation* checks a condition over a period of time, as in `expect leader within 2s`. It is *missed* if the
 condition is not met. The first miss of a run is reported as a violation, by raising `ViolationFound`.
+
+A script can repeat an `expect` with the `every` command. Each running `every` command has an id, its `repetition_id`.
+Stopping the command cancels its open expectations: their result is `CANCELLED`, which is not a miss.
 """
 
 from __future__ import annotations
@@ -20,10 +23,10 @@ if TYPE_CHECKING:
 
 
 class _Opener(NamedTuple):
-    """The script line that opened an expectation. Only an `every` line has a `repetition_id`."""
+    """The script line that opened an expectation."""
 
     on_result: Callable[[CommandResult], None]
-    repetition_id: int | None
+    repetition_id: int | None  # an `every` line's id in the fault table, which lists it so that `heal` can stop it
 
 
 class OpenExpectations:
@@ -38,10 +41,7 @@ class OpenExpectations:
     def open(
         self, check: ExpectationCheck, on_result: Callable[[CommandResult], None], repetition_id: int | None = None
     ) -> None:
-        """Start an expectation, and call `on_result` with its result.
-
-        If an `every` command started the expectation, `repetition_id` is that command's fault id.
-        """
+        """Start an expectation, and call `on_result` with its result. Pass `repetition_id` if `every` started it."""
         self._open[check] = _Opener(on_result, repetition_id)
         if result := check.evaluate(self._view(), self._world.now):
             self._close_and_raise_miss(check, result)
@@ -73,13 +73,13 @@ class OpenExpectations:
                 self._close(check, CANCELLED)
 
     def cancel_all_repeated(self) -> None:
-        """Cancel the expectations that any `every` command started, including one that has expired."""
+        """Cancel all expectations that `every` commands started, whether or not those commands are still running."""
         self.cancel_repeated(
             [opener.repetition_id for opener in self._open.values() if opener.repetition_id is not None]
         )
 
     def stop(self) -> None:
-        """Cancel the repeated expectations, and abandon the others without a result."""
+        """Cancel the expectations of `every` commands, and discard the others without calling their `on_result`."""
         self.cancel_all_repeated()
         self._open.clear()
 

@@ -1,7 +1,7 @@
-"""Executes the commands of a simulated script that take effect immediately, such as faults, `heal` and `undo`.
+"""Executes a simulated script's immediate commands: those that finish at once, such as `crash n2` or `heal`.
 
-This module adds to `cluster.sim.commands` what a script needs: the preconditions of a live lab, and a result for each
-command. `script_run` handles the commands that wait for their result.
+A script must behave as it does on real processes, so this module rejects the commands that a live lab rejects, such as
+`restart n3` while n3 is running. Commands that wait for a result, such as `put`, are handled in `script_run`.
 """
 
 from __future__ import annotations
@@ -30,8 +30,9 @@ def execute_immediate(
 
     Args:
         roster: The current node states, against which targets such as `leader` are resolved.
-        issuer: The owner of any fault or tuning that the command starts. `undo` reverts only this owner's changes.
-        expectations: The open `expect` commands. Ending an `every` command cancels those that it started.
+        issuer: The source of the command. `undo` reverts only the faults and setting changes from the same source.
+        expectations: The script's pending assertions. If `heal` or `undo` stops a repeating (`every`) command, the
+            assertions that it started are cancelled.
     """
     match command:
         case model.Heal():

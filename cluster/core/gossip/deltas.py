@@ -1,7 +1,10 @@
-"""Fits the updates that a peer needs (*deltas*) into one gossip message. What does not fit waits for a later round.
+"""Fits the updates that a peer needs into one gossip message, as in the Scuttlebutt protocol.
 
-The nodes on which the peer is furthest behind come first. Heartbeats take priority over keys, so that large keys cannot
-starve failure detection.
+Each node's state is a heartbeat counter and a set of versioned keys, and every node keeps a copy of every state. A
+*digest* says how recent one copy is. A *delta* carries the heartbeat and the keys that an older copy lacks.
+
+If the message is too small for all deltas, the peer's most outdated copies are updated first, and the rest wait for a
+later round. Space for heartbeats is reserved before keys are added, so large keys cannot starve failure detection.
 """
 
 from __future__ import annotations
@@ -14,23 +17,23 @@ NODE_ID_BYTES_MAX = 16
 DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64  # a delta without its keys
 KEY_FRAME_BYTES_MAX = 24  # one key of a delta, without the bytes of its name and value
 
-# The local copy of one node's state, with the digest of the peer's older copy, or None if the peer needs all of it.
+# A candidate for a delta: (the local copy, the digest of the peer's copy). The digest is None if the peer needs it all.
 Offer = tuple[EndpointState, Digest | None]
 
 
 def pack_deltas(offers: list[Offer], mtu_bytes: int) -> tuple[Delta, ...]:
-    """Build one delta per offer, within a total size of `mtu_bytes`."""
+    """Build at most one delta per offer. Leave out the offers and keys that do not fit in `mtu_bytes`."""
     budget = mtu_bytes
-    room = max(1, budget // DELTA_HEAD_BYTES_MAX)
-    if len(offers) > room or any(
+    deltas_max = max(1, budget // DELTA_HEAD_BYTES_MAX)
+    if len(offers) > deltas_max or any(
         digest is None or digest.max_version < endpoint.max_version for endpoint, digest in offers
     ):
-        offers = sorted(offers, key=_offer_priority)[:room]
+        offers = sorted(offers, key=_offer_priority)[:deltas_max]
     budget -= len(offers) * DELTA_HEAD_BYTES_MAX
     deltas: list[Delta] = []
     has_sent_key = False  # at least one key is always sent, so that a small MTU cannot stop progress
-    for endpoint, receiver in offers:
-        start = 0 if receiver is None else endpoint.start_version_for(receiver)
+    for endpoint, peer_digest in offers:
+        start = 0 if peer_digest is None else endpoint.start_version_for(peer_digest)
         if start >= endpoint.max_version:
             deltas.append(endpoint.heartbeat_delta())
             continue

@@ -7,6 +7,7 @@ every node's state (an `EndpointState`). In each round, it starts an exchange wi
 2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
 3. ACK2: the node sends the requested deltas.
 
+An *offer* is a copy that is newer than the peer's. Offers become deltas as far as the message size limit allows.
 A deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
@@ -202,12 +203,12 @@ class Gossip:
         self._classify_peers()
 
     def retune(self, policy: GossipPolicy) -> None:
-        """Replace the policy from the next round on. `mtu_bytes` must not increase."""
+        """Replace the policy without moving the next round. `mtu_bytes` must not increase."""
         assert policy.mtu_bytes <= self._policy.mtu_bytes
         self._policy = policy
 
-    def retune_now(self, policy: GossipPolicy, now: Micros) -> None:
-        """Replace the policy like `retune`, and bring the next round forward if the interval became shorter."""
+    def retune_and_reschedule(self, policy: GossipPolicy, now: Micros) -> None:
+        """Replace the policy, and bring the next round forward if the interval became shorter."""
         if policy.interval_us < self._policy.interval_us and self._next_round_us > now:
             # The remaining wait shrinks in proportion, so nodes that are retuned together keep their different phases.
             self._next_round_us = now + (self._next_round_us - now) * policy.interval_us // self._policy.interval_us
@@ -311,7 +312,7 @@ class Gossip:
         ]
 
     def _compare_digests(self, digests: tuple[Digest, ...], now: Micros) -> tuple[list[Digest], list[Offer]]:
-        """Return digests of the local copies that are behind the peer's, and offers of those that are ahead."""
+        """Compare the local copies with a SYN. Return digests for the older copies, and offers for the newer ones."""
         states = self._endpoints
         requests: list[Digest] = []
         offers: list[Offer] = []
@@ -335,7 +336,7 @@ class Gossip:
         return requests, offers
 
     def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[Offer]:
-        """Return the offers that answer the requests in a peer's ACK."""
+        """Return an offer for each node whose state the peer requested in its ACK."""
         offers: list[Offer] = []
         for digest in digests[: self._nodes_max]:
             endpoint = self._endpoints.get(digest.node)

@@ -31,13 +31,13 @@ class SetKey(msgspec.Struct, frozen=True):
 
 
 class DeleteKey(msgspec.Struct, frozen=True):
-    """Deletes an application key of this node. Its tombstone is purged after the grace period."""
+    """Deletes an application key of this node. The deletion marker (*tombstone*) is kept for a grace period."""
 
     key: str
 
 
 class RemoveNode(msgspec.Struct, frozen=True):
-    """Removes `node`, and quarantines its generation so that a peer with stale state cannot reintroduce it."""
+    """Removes `node`. For a grace period, gossip about it is ignored unless it has restarted."""
 
     node: NodeId
 
@@ -63,8 +63,8 @@ class GossipReady(msgspec.Struct):
 
     Attributes:
         sends: The messages to send, in order.
-        advanced_heartbeats: For the failure detector: the known nodes whose generation or heartbeat advanced.
-        new_rumours: For telemetry.
+        evidence: The known nodes that restarted or sent a new heartbeat. The failure detector counts them as alive.
+        learned: The rumours that arrived in this step, for telemetry.
     """
 
     sends: list[tuple[NodeId, GossipMessage]] = msgspec.field(default_factory=list)

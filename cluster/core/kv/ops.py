@@ -5,7 +5,9 @@ timestamp to some writes before it logs them.
 
 A reply's outcome is "ok", "fail" (definitely no effect) or "unknown" (may have taken effect, or still may).
 
-Key ranges are `[first, end)` in code point order, and `end=None` means no upper bound; `span` builds common ranges.
+Key ranges are `[first, end)` in code point order, and `end=None` means no upper bound. The module `kv.span` builds the
+range of a key or a prefix.
+
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
 
@@ -225,7 +227,7 @@ Operation = Read | LoggedOperation | WatchRequest
 # For `isinstance`, which is several times faster with a tuple than with a union.
 READS = (Get, Scan, Range, TimeToLive)
 WATCH_REQUESTS = (Watch, Acknowledge, Unwatch)
-UNTIMED_WRITES = (Put, Cas, Delete, DeleteRange, Txn, Compact)  # the writes that need no timestamp
+UNTIMED_COMMANDS = (Put, Cas, Delete, DeleteRange, Txn, Compact)  # logged without a timestamp
 
 # Writes whose effect depends on time. The leader wraps them in `Stamped`.
 TimedWrite = Grant | KeepAlive | Revoke | SessionWrite
@@ -251,13 +253,13 @@ _decode: msgspec.msgpack.Decoder[Command] = msgspec.msgpack.Decoder(Command)
 
 
 # The decoder without error wrapping, for hot loops. It raises one of `UNDECODABLE`.
-decode_command = _decode.decode
+decode_command_unchecked = _decode.decode
 
 
 def decode_write(data: bytes) -> Command:
     """Decode the command in a log entry. Invalid data raises the same `ProtocolError` on every replica."""
     try:
-        return decode_command(data)
+        return decode_command_unchecked(data)
     except UNDECODABLE as error:
         raise ProtocolError(f"cannot decode the command in a log entry: {error}") from error
 

@@ -48,7 +48,7 @@ from cluster.core.kv.ops import (
     TimedWrite,
     TimeToLive,
     Txn,
-    decode_command,
+    decode_command_unchecked,
 )
 from cluster.core.kv.sessions import Session, Sessions
 from cluster.core.kv.txn import execute_transaction
@@ -111,7 +111,7 @@ class Store(Keyspace):
             raise InvariantViolation("entries apply in order, once", f"got entry {first} after applying {self.applied}")
         replies: list[Reply] = []
         add_reply = replies.append
-        decode = decode_command
+        decode = decode_command_unchecked
         digest = self.digest
         for index, entry in enumerate(entries, first):
             data = entry.data if entry.kind == COMMAND else b""

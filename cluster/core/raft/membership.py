@@ -130,22 +130,25 @@ class ConfigurationHistory:
 
 
 def next_configuration(
-    current: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
+    current: Membership, next_voters: Iterable[NodeId], final_learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
 ) -> Membership:
-    """Return the next configuration of a membership change. `current` must not be in joint consensus.
+    """Return the configuration that follows `current`, which must not be joint.
+
+    The result is joint if more than one voter is added or removed. `reconfiguration.advance_change` leaves joint
+    consensus once that configuration is committed.
 
     Args:
-        voters: The voters of the next configuration.
-        learners: The learners when the whole change is complete.
-        goal: The voters when the whole change is complete, or empty if they are `voters`. Those that are not in
-            `voters` yet become learners, so that they can catch up.
+        next_voters: The voters of the result.
+        final_learners: The learners at the end of the whole change.
+        goal: The voters at the end of the whole change, if they differ from `next_voters`. A node that is in `goal`
+            but not in `next_voters` becomes a learner, so that it can catch up.
     """
-    new_voters = {*voters}
+    new_voters = {*next_voters}
     goal_voters = {*goal}
     # Adding or removing one voter needs no joint consensus, because the old and new majorities overlap.
     one_step = len(new_voters ^ {*current.voters}) <= 1
-    # While `goal` is set, `learners` can include a node in `voters` that is to be demoted later.
-    new_learners = ({*learners} - (goal_voters or new_voters)) | (goal_voters - new_voters)
+    # While `goal` is set, `final_learners` can include a node in `next_voters` that is to be demoted later.
+    new_learners = ({*final_learners} - (goal_voters or new_voters)) | (goal_voters - new_voters)
     return Membership(
         tuple(sorted_by_number(new_voters)),
         () if one_step else current.voters,

@@ -1,12 +1,12 @@
 """Quorum arithmetic for votes and acknowledgements.
 
-A configuration is passed as `halves`: a sequence with one set of voters, or with the new and the old set during joint
-consensus (§6). Each set is called a *half*, and a decision needs a majority in every half.
+A cluster normally has one set of voters. During a membership change (joint consensus, §6) it has two, the new and the
+old, and a decision needs a majority of each. The parameter `halves` lists these one or two voter sets.
 
 Invariants:
 - Any two majorities of the same voters intersect. All of Raft's safety properties depend on this.
 - Responses are counted per voter: a duplicate counts once, and a response from a non-voter does not count.
-- An empty half is ignored. A configuration without voters can decide nothing.
+- An empty voter set is ignored. A configuration without voters can decide nothing.
 """
 
 from __future__ import annotations
@@ -33,35 +33,35 @@ def majority(count: int) -> int:
 
 
 def committed_index(halves: VoterSets, held: Mapping[NodeId, int]) -> int:
-    """Return the highest value that a majority of every half has reached, or 0 if there are no voters.
+    """Return the highest value that a majority of each voter set has reached, or 0 if there are no voters.
 
-    `held` maps each voter to a measure of its progress, such as its match index or the time of its latest response.
-    For match indexes, the result is the highest index that a quorum has stored. A missing voter counts as 0.
+    `held` maps each voter to its value, and a missing voter counts as 0. With the voters' last log indexes, such as
+    {n1: 9, n2: 7, n3: 4}, the result is the highest index that a quorum has stored: 7. Timestamps work the same way.
     """
     if len(halves) == 1 and halves[0]:  # fast path: not a joint configuration
         return held_by_majority([held.get(voter, 0) for voter in halves[0]])
-    reached = [held_by_majority([held.get(voter, 0) for voter in half]) for half in halves if half]
+    reached = [held_by_majority([held.get(voter, 0) for voter in voters]) for voters in halves if voters]
     return min(reached, default=0)
 
 
 def held_by_majority(values: Iterable[int]) -> int:
-    """Return the highest value that more than half of `values` have reached. `values` must not be empty."""
+    """Return the highest value that a majority has reached: [9, 7, 4] -> 7. `values` must not be empty."""
     ordered = sorted(values)
     return ordered[(len(ordered) - 1) // 2]
 
 
 def vote_result(halves: VoterSets, votes: Mapping[NodeId, bool]) -> Outcome:
-    """Tally the `votes` received so far. An election is won if every half is won, and lost if any half is lost."""
-    results = [_half_result(half, votes) for half in halves if half]
+    """Tally the `votes` received so far. The candidate must win every voter set, and loses if it loses any."""
+    results = [_voter_set_result(voters, votes) for voters in halves if voters]
     if not results or Outcome.LOST in results:
         return Outcome.LOST
     return Outcome.OPEN if Outcome.OPEN in results else Outcome.WON
 
 
-def _half_result(half: Sequence[NodeId], votes: Mapping[NodeId, bool]) -> Outcome:
-    responses = [votes[voter] for voter in half if voter in votes]
-    needed = majority(len(half))
+def _voter_set_result(voters: Sequence[NodeId], votes: Mapping[NodeId, bool]) -> Outcome:
+    responses = [votes[voter] for voter in voters if voter in votes]
+    needed = majority(len(voters))
     granted = sum(responses)
     if granted >= needed:
         return Outcome.WON
-    return Outcome.LOST if granted + len(half) - len(responses) < needed else Outcome.OPEN
+    return Outcome.LOST if granted + len(voters) - len(responses) < needed else Outcome.OPEN

@@ -10,7 +10,9 @@ The caller processes a `Ready` in this order:
 
 `events` are for telemetry.
 
-Recordings store the field names of inputs and events, so a renamed field keeps its old name with `field(name=...)`.
+Recordings store the field names of the events, so a renamed field keeps its old name with `field(name=...)`. The same
+applies to `Received`, `Persisted` and `ProcessResumed`, whose field names also enter the simulator's trace hash.
+
 No type here has reference cycles, so all opt out of garbage collector tracking.
 """
 
@@ -68,14 +70,14 @@ class TransferLeadership(msgspec.Struct, frozen=True, gc=False):
 
 
 class ChangeMembership(msgspec.Struct, frozen=True, gc=False):
-    """Requests a membership change: `add` voters, `remove` voters or learners, and `add_learners`.
+    """Requests a membership change.
 
     The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.rejection`.
     """
 
-    add: tuple[NodeId, ...] = ()
-    remove: tuple[NodeId, ...] = ()
-    add_learners: tuple[NodeId, ...] = ()
+    add: tuple[NodeId, ...] = ()  # nodes that become voters
+    remove: tuple[NodeId, ...] = ()  # voters or learners that leave the cluster
+    add_learners: tuple[NodeId, ...] = ()  # new nodes or voters that become learners, which do not vote
 
 
 class ProcessResumed(msgspec.Struct, frozen=True, gc=False):

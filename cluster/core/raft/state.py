@@ -247,7 +247,7 @@ class RaftState:
     # ---- queries -------------------------------------------------------------------------------------------------
 
     def quorum_contact_us(self, now: Micros) -> Micros:
-        """Return when this leader last heard from a quorum: the latest time since which a majority has responded."""
+        """Return the time of this leader's last quorum contact: a majority has responded at or after that time."""
         # The leader itself counts as having responded at `now`.
         return self._quorum_value(_get_acked_us, now)
 

@@ -19,9 +19,10 @@ class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A timestamped column value.
 
     Attributes:
-        value: None marks a tombstone.
-        read_timestamp: The timestamp of the cell that the writer had read, or 0. It never affects which cell wins.
-            Replicas use it to detect concurrent writes, which last-write-wins would otherwise hide.
+        stamp: The write timestamp. The cell with the higher timestamp wins.
+        value: The value, or None for a deletion (a *tombstone*).
+        over: The timestamp of the cell that the writer had read and meant to overwrite, or 0. It never affects which
+            cell wins. Replicas use it to detect concurrent writes, which last-write-wins would otherwise hide.
     """
 
     stamp: int

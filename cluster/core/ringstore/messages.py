@@ -4,7 +4,7 @@ The sender of a request chooses its `id` and never reuses it, even after a resta
 
 A *row* maps columns to timestamped values, called *cells*, and its *digest* is its hash. A *leaf* is a bucket of rows
 that anti-entropy compares by one hash. A *token* is a position on the hash ring. The *shadow round* is the startup
-phase in which a node learns the ring.
+phase in which a node learns the ring. A *hint* is a write that is stored for later delivery to a replica that is down.
 """
 
 from __future__ import annotations
@@ -174,7 +174,7 @@ class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):
 
     Attributes:
         outcome: "ok", "fail" (definitely no effect) or "unknown" (some replicas may have the write).
-        timestamp: The timestamp of a write.
+        stamp: The timestamp of a write.
         cells: The result of a read.
         nodes: The replicas that acknowledged the write or responded to the read, in order of response.
         ring: The result of a `RingRequest`.

@@ -32,7 +32,15 @@ class MemberStatus(IntEnum):
 
 
 class RingEntry(msgspec.Struct, frozen=True, array_like=True):
-    """One node's status, location and tokens. A removed node rejoins with the next `epoch`."""
+    """One node's entry in the ring.
+
+    Attributes:
+        epoch: Increases each time that the node rejoins after a removal.
+        standing: The node's status.
+        dc: The node's data centre.
+        rack: The node's rack within that data centre.
+        tokens: The node's positions on the hash ring.
+    """
 
     epoch: int
     standing: MemberStatus

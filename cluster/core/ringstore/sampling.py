@@ -11,11 +11,14 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import MS, Micros, NodeId
 
 SAMPLE_INTERVAL_US: Micros = 500 * MS
-KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
+KEYS_PER_SAMPLE = 100  # each round samples 1% of the keys, and at least one
 
 
 class InconsistencySampler:
-    """Sends `DigestCheck` requests if `inconsistency_metric` is on, and always responds to those of other nodes."""
+    """Sends the hashes (*digests*) of sampled rows to remote replicas, which compare them with their own.
+
+    A node samples only if its policy enables `inconsistency_metric`, but always responds to other nodes.
+    """
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
@@ -30,7 +33,7 @@ class InconsistencySampler:
         self._state.call_later(SAMPLE_INTERVAL_US, self._sample_periodically)
 
     def sample_keys(self) -> None:
-        """Send the hashes of random rows to remote replicas. Also called when a suspected node is marked up."""
+        """Send the digests of random rows to remote replicas. Also called when a suspected node is marked up."""
         state = self._state
         keys = state.rows.keys()
         if not state.policy.inconsistency_metric or not keys:
