@@ -77,30 +77,30 @@ def resolve(outcome, **drill) -> GroundTruth:
     ("keys", "expected"),
     [
         ({}, {"trace/w1": (1, 2, 3), "trace/w2": (1, 2)}),
-        ({"violating": "order"}, {"trace/w1": (1, 2), "trace/w2": (1,)}),
-        ({"faulted": "process"}, {"trace/w1": (1, 2, 3)}),
-        ({"faulted": "peers"}, {"trace/w2": (2,)}),
-        ({"cited": True}, {}),
+        ({"subject_field": "order"}, {"trace/w1": (1, 2), "trace/w2": (1,)}),
+        ({"faulted_process_field": "process"}, {"trace/w1": (1, 2, 3)}),
+        ({"faulted_process_field": "peers"}, {"trace/w2": (2,)}),
+        ({"only_cited": True}, {}),
         ({"when": "workload"}, {"trace/w1": (2, 3), "trace/w2": (1, 2)}),
         ({"when": "before_fault"}, {"trace/w1": (1, 2, 3)}),
         ({"when": "after_fault"}, {"trace/w2": (1, 2)}),
         ({"first": 1, "last": 1}, {"trace/w1": (1,), "trace/w2": (2,)}),
-        ({"last": 1, "per": "process"}, {"trace/w1": (3,), "trace/w2": (2,)}),
+        ({"last": 1, "per_field": "process"}, {"trace/w1": (3,), "trace/w2": (2,)}),
         ({"source": "ledger:charged", "when": "during_fault"}, {"ledger/payd": (1, 2, 3)}),
-        ({"source": "ledger:charged where caller = w2", "cited": True}, {"ledger/payd": (1, 2)}),
+        ({"source": "ledger:charged where caller = w2", "only_cited": True}, {"ledger/payd": (1, 2)}),
         ({"source": "trace:pay.before_charge"}, {}),
-        ({"source": "", "gap": "faulted"}, {"trace/w1": (3, 5)}),
-        ({"source": "", "gap": "w1"}, {"trace/w1": (3, 5)}),
+        ({"source": "", "gap_process": "faulted"}, {"trace/w1": (3, 5)}),
+        ({"source": "", "gap_process": "w1"}, {"trace/w1": (3, 5)}),
     ],
     ids=str,
 )
 def test_evidence_rule_selects_visible_lines(outcome, keys, expected):
     rule = EvidenceRule(**{"source": "trace:lock.acquired", **keys})
-    assert resolve(outcome, evidence=(rule,), accepts_cited_records=False).evidence == expected
+    assert resolve(outcome, evidence_rules=(rule,), accepts_cited_records=False).evidence == expected
 
 
 def test_evidence_includes_cited_lines_and_an_example_of_each_rule(outcome):
-    truth = resolve(outcome, evidence=(EvidenceRule(source="trace:lock.lost", shows="the lock is gone"),))
+    truth = resolve(outcome, evidence_rules=(EvidenceRule(source="trace:lock.lost", shows="the lock is gone"),))
     assert truth.evidence == {"ledger/payd": (1, 2, 4, 5, 6), "trace/w1": (5, 6)}
     assert truth.examples == (EvidenceExample("trace/w1", 5, "the lock is gone"),)
 
@@ -130,8 +130,8 @@ def test_violations_beyond_the_stored_sample_count(tmp_path):
     [
         ({}, {"a", "b"}),
         ({"rule": "missed_charge"}, set()),
-        ({"answer": "faulted"}, {"w1"}),
-        ({"answer": "release"}, set()),
+        ({"answer_kind": "faulted"}, {"w1"}),
+        ({"answer_kind": "release"}, set()),
         ({"source": "trace:lock.lost"}, {"w1"}),
         ({"source": "trace:lock.lost", "field": "order", "first": 1}, {"b"}),
         ({"source": "trace:lock.acquired", "field": "peers"}, {"w1", "kv2", "n2"}),
@@ -253,7 +253,7 @@ def test_answer_may_repeat_the_words_of_the_question():
 
 def test_example_of_a_gap_is_the_line_that_ends_it(outcome):
     rule = EvidenceRule(gap_process="w1", shows="w1 resumes")
-    assert resolve(outcome, evidence=(rule,)).examples == (EvidenceExample("trace/w1", 5, "w1 resumes"),)
+    assert resolve(outcome, evidence_rules=(rule,)).examples == (EvidenceExample("trace/w1", 5, "w1 resumes"),)
 
 
 def test_run_without_violations_has_the_impact_that_its_expression_counts(tmp_path):
