@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import importlib.util
+import os
 import string
 import sys
 from collections.abc import Iterator
@@ -106,6 +108,27 @@ def press_and_confirm(console: BrowserConsole, key: str) -> None:
     for confirming in ("enter", "enter"):
         if console.store.ui.prompt is not None or console.store.ui.mode_state(DrillState).dialog:
             console.press(confirming)
+
+
+def test_bytecode_write_of_a_lazy_import_is_not_host_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The help key imports a module lazily, and the first import after an edit writes its .pyc file."""
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+    monkeypatch.setattr(sys, "pycache_prefix", None)
+    source = tmp_path / "uncached.py"
+    source.write_text("VALUE = 1")
+    (tmp_path / "__pycache__").mkdir()
+    spec = importlib.util.spec_from_file_location("uncached", source)
+    with recording_host_access() as host_access:
+        spec.loader.exec_module(importlib.util.module_from_spec(spec))
+    assert Path(spec.cached).exists()
+    assert host_access == []
+
+
+def test_file_opened_through_a_descriptor_is_host_access(tmp_path: Path) -> None:
+    path = tmp_path / "notes.txt"
+    with recording_host_access() as host_access:
+        os.fdopen(os.open(path, os.O_CREAT | os.O_WRONLY), "w").close()
+    assert host_access == [f"open {path}"]
 
 
 @EACH_MEMBER
