@@ -3,7 +3,8 @@
 The service's workload runs repeatedly, and each run is a batch. The batches before the incident supply the baseline
 that some rules compare with. In later batches, the rules are evaluated as the service writes its log records.
 
-Invariant: an alert clears only after a whole batch in which it did not fire, although each batch has fresh metrics.
+Metrics start from zero in each batch, but the state of an alert carries over. An alert clears only after a whole batch
+in which it did not fire.
 """
 
 from __future__ import annotations
@@ -27,9 +28,11 @@ def list_alerts(
 ) -> tuple[AlertState, ...]:
     """Return the state of every alert that has fired in the drill, in the order in which they first fired.
 
+    A resumed drill has a new `AlertMonitor`, so the state of earlier alerts is rebuilt from `firings` and `batches`.
+
     Args:
         firings: One entry for each time that an alert fired.
-        monitored: `AlertMonitor.states`. After a drill is resumed, it lacks the alerts that have not fired again.
+        monitored: `AlertMonitor.states`, which take precedence.
         batches: The completed batches.
     """
     measured = {state.name: state for state in monitored}
@@ -44,9 +47,12 @@ def list_alerts(
 class AlertMonitor:
     """Evaluates the alert rules during each batch, and calls `on_alert` for each alert that fires.
 
-    For each batch, call `begin_batch`, `start_workload`, then `add_records` and `check` repeatedly, then
-    `end_workload`. After the last record, which can arrive later, call `finish_baseline_batch` or
-    `finish_affected_batch`.
+    For each batch, call:
+
+    1. `reset`, before the service starts.
+    2. `start_workload` and `end_workload`, when the clients start and stop sending requests.
+    3. `add_records` and `check`, as records arrive. Some can arrive after the workload has ended.
+    4. `finish_baseline_batch` before the incident, or `finish_affected_batch` during it.
 
     Attributes:
         baselines: The value of each rule's metric in the last baseline batch, by metric.
@@ -66,7 +72,7 @@ class AlertMonitor:
         """The current state of each alert that has fired since this monitor was created."""
         return tuple(self._states.values())
 
-    def begin_batch(self) -> None:
+    def reset(self) -> None:
         """Forget the previous batch, but keep the baselines."""
         self._evaluators = []
         self._ended_ns = 0

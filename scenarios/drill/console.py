@@ -84,7 +84,7 @@ class Console:
         effect = ""
         outcome = ActionOutcome.NONE
         if action.verb == Verb.MITIGATE:
-            effect = self._driver.change_setting(action.argument)
+            effect = self._driver.apply_mitigation(action.argument)
         elif action.verb == Verb.RESTART:
             if any(process.name == action.argument and not process.up for process in self._driver.observe().processes):
                 outcome = ActionOutcome.RESTARTED_DOWN_PROCESS

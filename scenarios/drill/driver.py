@@ -53,7 +53,7 @@ class Driver(Protocol):
     def finish(self) -> None:
         """After the last batch, mark the trainee's operations that are still in progress as unfinished."""
 
-    async def unmitigated_violations(self) -> int:
+    async def measure_unmitigated_violations(self) -> int:
         """Return the violation count of an unmitigated batch. Run one if `needs_unmitigated_rerun`."""
 
     def observe(self, *, is_running: bool = False) -> BatchObservation:
@@ -65,8 +65,8 @@ class Driver(Protocol):
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
 
-    def change_setting(self, change: SettingChange) -> EffectText:
-        """Apply a change. Raise `UsageError` if it cannot be applied."""
+    def apply_mitigation(self, change: SettingChange) -> EffectText:
+        """Apply the trainee's change of a setting. Raise `UsageError` if it cannot be applied."""
 
     def restart(self, name: str) -> EffectText:
         """Restart a process, killing it first if it is up. Raise `UsageError` if it cannot be restarted now."""

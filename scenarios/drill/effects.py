@@ -43,7 +43,11 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 
 
 class Measurement(msgspec.Struct, frozen=True):
-    """The result of one run with `changes`. `served` is its completed work relative to the fixed variant (0 to 1)."""
+    """The result of one run with `changes`.
+
+    `served` is the *served share*: the work that the run completed, from 0 to 1, relative to the incident's fixed
+    variant.
+    """
 
     changes: Changes = msgspec.field(name="settings")
     verdict: str
@@ -64,7 +68,8 @@ class Effects(msgspec.Struct, frozen=True):
         single_change_runs: The runs with one change each.
         minimal_fix: The smallest set of changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: The changes that have no effect, either alone or together with the fix. Drills use them as decoys.
+        harmless: The changes that have no effect, either alone or together with the fix. A drill deploys some of them
+            as decoys, to distract the trainee.
         repeat_violations: The violation counts of repeats of the unmitigated run, which show its random variation.
     """
 
@@ -80,7 +85,10 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def neutral_changes(self) -> Changes:
-        """The candidates for `harmless`: changes without an effect alone, to settings outside the minimal fix."""
+        """The changes that have no effect on their own and touch no setting of the minimal fix.
+
+        One becomes `harmless` if a further run shows that the minimal fix still works with it.
+        """
         fix_names = {setting_name(setting) for setting in self.minimal_fix}
         alone = (
             measurement
@@ -210,7 +218,7 @@ def save(folder: Path, effects: Effects) -> Path:
 
 
 def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
-    """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
+    """Return the local measurements, or else the shipped ones. Skip an unusable file and report it to `warn`."""
     return _load_or_warn(lambda: read_local(folder, slug), warn) or _load_or_warn(lambda: read_shipped(slug), warn)
 
 

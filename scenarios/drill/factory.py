@@ -89,5 +89,5 @@ def create_session(
         rubric = build_rubric(spec, plan.level, measured)
     session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
     if measured is not None:
-        session.is_measured_fix = partial(is_measured_fix, spec, measured)
+        session.are_settings_a_fix = partial(is_measured_fix, spec, measured)
     return session

@@ -39,7 +39,7 @@ class LoadSamples:
                 self._core_shares.append(await asyncio.to_thread(probes.measure_core_share))
 
     def were_timers_delayed(self, scale: float) -> bool:
-        """Return whether most samples needed a larger time scale than the drill's `scale`."""
+        """Return whether most samples found timers too late for a drill whose durations are stretched by `scale`."""
         too_slow = sum(required > max(1.0, scale) for required in self._required_scales)
         return 2 * too_slow > len(self._required_scales)
 

@@ -3,8 +3,8 @@
 A drill runs the service's workload repeatedly, and each run is a batch. A batch is *clean* if the incident's oracle
 found no violations and enough of the expected work was completed.
 
-An incident can define a *business unit* for its impact, such as "orders charged twice". Otherwise, the impact is
-reported as a number of violations.
+An incident can define an *impact unit*, such as "orders charged twice". Otherwise, the impact is reported as a number
+of violations. Some units count what the oracle allows, such as delayed orders, so even a clean batch can have impact.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def format_duration(seconds: float) -> str:
     return f"{minutes} min {rest} s" if rest else f"{minutes} min"
 
 
-def list_failed_batches(log: DrillLog) -> list[BatchResult]:
+def list_unclean_batches(log: DrillLog) -> list[BatchResult]:
     """Return the incident's batches that have a valid result and are not clean."""
     return [batch for batch in log.valid_affected_batches if not batch.clean]
 
@@ -45,8 +45,8 @@ class ImpactSource(Enum):
     """Where an `ImpactMeter` gets its counts."""
 
     VIOLATIONS = auto()  # the number of violations itself
-    BUSINESS_UNIT = auto()  # a count in the business unit, derived from the violations
-    METRIC = auto()  # a count in the business unit, measured separately, so that even a clean batch can have one
+    DERIVED = auto()  # in the impact unit, computed from the violations
+    MEASURED = auto()  # in the impact unit, read from a metric that is independent of the violations
 
 
 class ImpactMeter(msgspec.Struct, frozen=True):
@@ -71,7 +71,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
         """Choose the unit in which to count the impact of `batches`, and return a meter for it.
 
-        The business unit is used if every batch with violations has a count in it. `slug` is the incident's name.
+        Use the impact unit if that count was recorded for every batch with violations. `slug` is the incident's name.
         """
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []
@@ -81,7 +81,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             else "the expected output produced"
         )
         if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
-            source = ImpactSource.METRIC if unit.expression or unit.oracle_metric else ImpactSource.BUSINESS_UNIT
+            source = ImpactSource.MEASURED if unit.expression or unit.oracle_metric else ImpactSource.DERIVED
             return cls(unit.one, unit.many, source, work)
         if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
@@ -118,12 +118,12 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return self.describe_clean([batch]) if self.count([batch]) else "clean"
 
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
-        """Describe clean batches, including their impact if they had any."""
+        """Describe clean batches: "no impact", or "passed the correctness checks, with 3 delayed orders"."""
         if count := self.count(batches):
             return f"passed the correctness checks, with {self.format(count)}"
         # If the count comes from a metric, do not claim "no impact": 0 may mean that the drill was saved by an earlier
         # version of faultline, which did not measure the impact.
-        return "passed the correctness checks" if self.source is ImpactSource.METRIC else "no impact"
+        return "passed the correctness checks" if self.source is ImpactSource.MEASURED else "no impact"
 
 
 def describe_batch_for_console(slug: str, drill: DrillSpec, batch: BatchResult) -> str:

@@ -215,7 +215,7 @@ class IncidentDriver:
         )
         return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
-    async def unmitigated_violations(self) -> int:
+    async def measure_unmitigated_violations(self) -> int:
         """Return the violation count of the first affected batch, after a rerun if `needs_unmitigated_rerun`."""
         affected = self._journal.valid_affected_batches
         if not affected:
@@ -239,7 +239,7 @@ class IncidentDriver:
     async def _run_incident(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
         """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
         self._journal.batch_began_monotonic_s = time.monotonic()
-        self._monitor.begin_batch()
+        self._monitor.reset()
         self._observer = RunObserver(self._spec)
         self._awaiting_restart.clear()
         session = self._session = await RunSession.open(RunRequest(self._spec.slug, options, str(self._runs)))
@@ -311,7 +311,7 @@ class IncidentDriver:
 
     # ---- commands
 
-    def change_setting(self, change: SettingChange) -> EffectText:
+    def apply_mitigation(self, change: SettingChange) -> EffectText:
         """Apply a change. Raise `UsageError` if it conflicts with another setting."""
         name, _, value = change.partition("=")
         # The other settings can change when the incident starts, so check both the first and the last planned batch.

@@ -1,7 +1,7 @@
 """Defines `DrillLog`, the record of a drill from which its score is computed.
 
 The log holds the result of each batch (one run of the service's workload), the alerts, the trainee's actions, and the
-interventions of an instructor, if there was one.
+remarks and pauses of an instructor, if there was one.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that ha
 
 
 class Remark(msgspec.Struct, frozen=True):
-    """A hint, a note or an additional fault from an instructor.
+    """An entry that an instructor adds to the log: a hint, a note, or the command of a fault that was injected.
 
     Attributes:
         kind: "hint", "note" or "inject".
@@ -55,7 +55,9 @@ class Pause(msgspec.Struct, frozen=True):
 
 
 class Rubric(msgspec.Struct, frozen=True):
-    """What the scoring rules need to know about the incident. The restart of a process is listed as `restart=PROCESS`.
+    """What the scoring rules need to know about the incident.
+
+    A *change* is a new setting value (`fencing=on`) or the restart of a process (`restart=w1`).
 
     Attributes:
         ack_target_s, recovery_target_s: The incident's target times, before `DrillLog.target_multiplier` is applied.
@@ -150,7 +152,7 @@ class DrillLog(msgspec.Struct, frozen=True):
 
 
 def is_repeat_alert(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence[BatchResult]) -> bool:
-    """Return whether the same alert fired earlier in `alerts`, with no clean batch since."""
+    """Return whether the same alert fired earlier in `alerts`, and no batch since then has shown a healthy service."""
     earlier = takewhile(lambda other: other is not alert, alerts)
     previous_s = max((other.at_s for other in earlier if other.name == alert.name), default=None)
     if previous_s is None:

@@ -1,6 +1,7 @@
 """Converts the records of an incident run into what a drill's trainee can observe, during the run and afterwards.
 
-The result is a `BatchObservation`: log lines, process states and metrics. Each batch of a drill is one run.
+A drill runs the incident many times, and presents each run to the trainee as a *batch* of requests. The result for one
+run is therefore a `BatchObservation`: log lines, process states and metrics.
 
 Invariants:
 
@@ -37,7 +38,7 @@ _BOOKKEEPING_FIELDS = {
     "ledger": frozenset({"process", "prev_sha", "seq", "row", "kind"}),
     "trace": frozenset({"process", "event"}),
 }
-# Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
+# Supervisor event -> whether the process is up afterwards. "stopped" means paused with SIGSTOP, so it is still up.
 _IS_UP_AFTER = {"started": True, "continued": True, "stopped": True, "exited": False}
 # Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
 _EVENT_NAMES = {
@@ -61,7 +62,7 @@ _EVENT_NAMES = {
     "worker.gave_up": "gave up",
     "worker.holds_all": "all locks acquired",
 }
-# Display names of stored record fields, by incident slug. A search or a pin also matches the stored name.
+# Display names of stored record fields, by incident slug. A log search also matches the stored name.
 _FIELD_NAMES = {"stale-config-read": {"asks": "first_endpoint", "told": "min_version"}}
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
@@ -103,6 +104,7 @@ class RunObserver:
                     self._add_record(record, number)
 
     def _add_phase(self, phase: str, at_ns: int) -> None:
+        """Record when the run's setup began, and when its workload began ("running") or ended ("ending")."""
         self._setup_ns = self._setup_ns or at_ns
         if phase == "running":
             self._began_ns = self._began_ns or at_ns

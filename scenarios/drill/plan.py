@@ -3,7 +3,8 @@
 A drill consists of batches, which are runs of the service's workload. For example, batches 1 to 3 are healthy baseline
 batches, and the incident affects every batch from 4 on. The incident never ends by itself.
 
-The plan also holds the candidate root causes (see `choices`) and the simulated deployments (see `releases`).
+The plan also holds the candidate root causes and the *releases*. A release is a simulated deployment that changes one
+setting. It is a *trigger* if it causes the incident, and a *decoy* if it is a harmless distraction.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class Level(msgspec.Struct, frozen=True):
         max_batches: The default maximum number of batches.
         choice_count: The number of candidate root causes.
         target_multiplier: The multiplier for the spec's target times.
-        max_decoys: The maximum number of harmless releases that are added as a distraction.
+        max_decoys: The maximum number of decoys.
     """
 
     batch_interval_s: float
@@ -58,9 +59,9 @@ class Plan(msgspec.Struct, frozen=True):
     Attributes:
         choices, choice_texts: The candidate root causes and their texts, in display order.
         root_cause, root_cause_id: The text and the id of the true root cause.
-        decoys: The harmless releases that are added as a distraction.
-        former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
-        trigger_release_ids: The ids of the releases that cause the incident; empty if an injected fault causes it.
+        former_choices: The root causes that older faultline versions offered for this seed. They are not displayed, but
+            keep the drill scripts of those versions working.
+        trigger_release_ids: The ids of the triggers; empty if an injected fault causes it.
     """
 
     slug: str
@@ -112,8 +113,8 @@ def plan_incident_drill(
         others: Other incidents. Their root causes serve as wrong choices if `spec` has too few of its own.
         batches: The maximum number of batches; 0 uses the level's default.
         harmless: The changes that may serve as decoys.
-        helpful: The changes that were measured to reduce the impact. A release that one of them rolls back is a
-            trigger.
+        helpful: The changes that were measured to reduce the impact. They identify the triggers: a release counts as
+            one if rolling it back helps.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)

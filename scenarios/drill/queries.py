@@ -1,11 +1,6 @@
 """Formats the output of a drill's queries, and holds the help for all drill commands.
 
-A *query* is a read-only command, such as `metrics`, `log` or `find`. An *action* is a command that responds to the
-incident, such as `mitigate`.
-
-A *batch* is one run of the service's workload. A *signal* is a service-level metric, such as traffic or p99 latency.
-The *baseline* is a metric's value in a healthy run. A `Plan` holds the drill's content, such as its candidate root
-causes.
+A *query* is a read-only command, such as `metrics` or `log`. A *batch* is one run of the service's workload.
 """
 
 from __future__ import annotations
@@ -90,7 +85,10 @@ def format_alerts(alerts: Sequence[AlertState], *, is_batch_running: bool) -> li
 
 
 def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[str]:
-    """Tabulate the signals and the event counts whose name contains `phrase`, for the baseline and recent batches."""
+    """Tabulate the metrics whose name contains `phrase`, comparing recent batches with the healthy baseline.
+
+    Service-level metrics, such as traffic and p99 latency, come first. The counts of log events follow.
+    """
     if not any(batch.observation.counts for batch in batches):
         return ["  no metrics yet"]
     signals = signal_trends(batches)
@@ -132,9 +130,10 @@ def _deviation_label(deviation: float) -> str:
     return " high" if deviation > 0 else " low"
 
 
-def format_processes(batch: BatchObservation) -> list[str]:
+def format_processes(observation: BatchObservation) -> list[str]:
+    """Format one line per process: whether it is up, its PID and its longest gap in logging."""
     lines = []
-    for process in batch.processes:
+    for process in observation.processes:
         gap = "no log" if process.longest_gap_s is None else f"longest silence {process.longest_gap_s:.1f} s"
         restarts = f", started {process.starts} times" if process.starts > 1 else ""
         lines.append(f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {gap}{restarts}")
@@ -142,7 +141,7 @@ def format_processes(batch: BatchObservation) -> list[str]:
 
 
 def format_log(batch: ObservedBatch, process: str, phrase: str) -> list[str]:
-    """Format the last lines of a process that contain `phrase`. Raise `UsageError` if there is no such process."""
+    """Format the last log lines of `process` that contain `phrase`. Raise `UsageError` for an unknown process."""
     observation = batch.observation
     known = {process.name for process in observation.processes} | {file.partition("/")[2] for file in observation.files}
     if process not in known:
@@ -166,7 +165,7 @@ def format_search(result: SearchResult) -> list[str]:
 def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
     """Format the last `LINES_MAX` of `total` log lines.
 
-    Each line starts with a reference such as `4:trace/w1:12`, with which the trainee can pin it as evidence.
+    Each starts with the reference that the `pin` command accepts. `4:trace/w1:12` is line 12 of `trace/w1` in batch 4.
     """
     omitted = [f"  … {total - LINES_MAX} earlier lines omitted"] if total > LINES_MAX else []
     shown = entries[-LINES_MAX:]
@@ -185,7 +184,7 @@ def format_changes(changes: Sequence[Change], plan: Plan) -> list[str]:
 
 
 def describe_author(change: Change, plan: Plan) -> str:
-    """Name who changed the service: the trainee, or a software release, whose ID comes from `plan`."""
+    """Name who changed the service: the trainee, or a simulated software release such as "release rel-48213"."""
     return f"release {plan.release_id(change.text)}" if change.author == "release" else change.author_label
 
 
@@ -197,6 +196,7 @@ def format_settings(settings: Sequence[SettingSpec], current: Mapping[str, str])
 
 
 def format_causes(plan: Plan) -> list[str]:
+    """List the candidate root causes of this drill, each with the letter that selects it."""
     return [f"  {letter}  {text}" for letter, text in zip("ABCDEFGH", plan.choice_texts, strict=False)]
 
 

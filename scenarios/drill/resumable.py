@@ -49,7 +49,7 @@ class Checkpoint(SavedDrill, frozen=True):
 
 
 class ClaimedCheckpoint(msgspec.Struct, frozen=True):
-    """A checkpoint that this process has taken over to resume the drill. Further ones are written to `file`."""
+    """A checkpoint that this process has taken over to resume the drill. Updates are written to `file`."""
 
     file: Path
     log: DrillLog

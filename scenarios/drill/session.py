@@ -1,12 +1,12 @@
 """Runs an on-call drill from start to end. User interfaces observe and control the drill through `DrillSession`.
 
-The session runs the service's workload repeatedly, and each run is a batch. Meanwhile, it accepts the trainee's
-actions, such as `mitigate fencing on`, from a user interface or a script. It delegates to three objects, which
-`scenarios.drill.factory.create_session` assembles:
+The session runs the service's workload repeatedly, and each run is a *batch*. Meanwhile, it accepts the trainee's
+actions, such as `mitigate fencing on`, from a user interface or a script. A `Driver` runs the service, a `Console`
+performs the actions, and a `Journal` records what happens. The result is a `DrillLog`, a snapshot of the journal that
+is scored and saved.
 
-- A `Driver` runs the service.
-- A `Console` performs the trainee's actions.
-- A `Journal` records what happened.
+The score needs one batch that shows the incident without any mitigation. If the trainee acts too early for that, the
+session runs an extra batch at the end, the *unmitigated rerun*.
 """
 
 from __future__ import annotations
@@ -40,13 +40,21 @@ MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the comm
 
 
 class DrillSession:
-    """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
+    """Runs the batches and the scripted actions until the incident is resolved or no batch is left.
+
+    Create a session with `scenarios.drill.factory.create_session`.
+
+    Args:
+        plan: The batches to run, and the root causes from which the trainee chooses.
+        scale: The factor by which all durations are multiplied.
+        rubric: The incident's target times and known fixes, for the score.
 
     Attributes:
         interactive: Whether a trainee is present, whose `resolve` command the drill waits for. Otherwise the drill also
             ends once the service has recovered and the script has finished.
-        is_measured_fix: A function that tells whether the given settings fix the incident on an idle host.
-        is_rerunning_unmitigated: Whether the extra batch of `needs_unmitigated_rerun` has started.
+        are_settings_a_fix: A predicate for settings that are known to fix the incident. If a batch fails with them, the
+            session checks whether the host was short of CPU time.
+        is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -73,7 +81,7 @@ class DrillSession:
         self._may_start_batch.set()
         self.interactive = False
         self.load_probes = LoadProbes()
-        self.is_measured_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
+        self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
         self.is_rerunning_unmitigated = False
         self.team = Team()
         self.instructors: set[object] = set()
@@ -95,10 +103,10 @@ class DrillSession:
             if self._driver.needs_unmitigated_rerun:
                 self.is_rerunning_unmitigated = True
                 self._journal.announce(f"drill finished; {RERUN_NOTICE}")
-            return self.log(await self._driver.unmitigated_violations())
+            return self.log(await self._driver.measure_unmitigated_violations())
 
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
-        """Restore an interrupted drill. The batch that was running at the interruption will run again."""
+        """Restore an interrupted drill from its saved state. The batch that was interrupted will run again."""
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
         self._rules_version = checkpoint.log.rules_version
@@ -113,7 +121,7 @@ class DrillSession:
         return self._driver.build_resume_state() if self.interactive else None
 
     def log(self, unmitigated_violations: int | None = None) -> DrillLog:
-        """Return the log so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
+        """Build the `DrillLog` so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
         journal = self._journal
         if unmitigated_violations is None:
             unmitigated_violations = max((batch.violations for batch in journal.valid_affected_batches), default=0)
@@ -178,7 +186,7 @@ class DrillSession:
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         """Run a batch while sampling the load on the host. Mark the result invalid if the host was overloaded."""
         samples = LoadSamples()
-        has_fix = batch.affected and self.is_measured_fix(self._driver.settings)
+        has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
         interventions = self._count_interventions()
         async with asyncio.TaskGroup() as tasks:
             sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=has_fix))
@@ -347,7 +355,7 @@ class DrillSession:
 
     @property
     def log_files(self) -> tuple[str, ...]:
-        """The log files that can be pinned."""
+        """The service's log files, which the trainee can mark as evidence."""
         return self._console.log_files
 
     @property
@@ -386,5 +394,5 @@ class DrillSession:
 
     @property
     def needs_unmitigated_rerun(self) -> bool:
-        """Whether an extra batch will run at the end, because no batch so far shows the impact without mitigations."""
+        """Whether the drill will end with the unmitigated rerun."""
         return self._driver.needs_unmitigated_rerun

@@ -36,7 +36,7 @@ class BatchState(StrEnum):
 
 
 class ObservedBatch(NamedTuple):
-    """A batch as the trainee knows it."""
+    """A batch as the trainee knows it: its number, its state, and its logs and metrics (`observation`)."""
 
     number: int
     state: BatchState

@@ -3,7 +3,12 @@
 In a drill, a trainee is paged for a running incident, and must diagnose and mitigate it. This module validates the
 options and picks the interface: `drill_full_screen`, `drill_text_mode`, or `drill_share` for a team in browsers.
 
-A drill that loses its terminal leaves a *checkpoint*, from which `--join` resumes it.
+`--join` connects to another terminal's drill, or continues an interrupted one from its *checkpoint* (saved state):
+
+    --join instructor|observer  Attach to a running drill.
+    --join instructor SLUG      Choose the incident, and wait for a trainee.
+    --join                      As the trainee, start a waiting instructor's drill, or resume an interrupted one.
+    PATH --join                 Resume an interrupted drill whose incident was loaded from the directory PATH.
 """
 
 from __future__ import annotations

@@ -255,7 +255,7 @@ async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSetting
 
     sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)  # a search in a thread must not delay the other consoles
     async with serve_team_drill(shared, settings, styles, report_error) as site:
-        collect_when_idle(loop, lambda: site.last_input)
+        collect_when_idle(loop, lambda: site.activity_token)
         prompt = HostPrompt(shared, site, _print_to_host)
         signalled = _stop_on_signals(prompt)
         prompt.print_introduction()

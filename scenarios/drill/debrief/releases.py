@@ -20,7 +20,7 @@ class ReleaseRole(Enum):
     TRIGGER = auto()  # started the incident
     COMPANION = auto()  # shipped with the trigger, but rolling it back does not reduce the impact
     DECOY = auto()  # planned as a distraction, and has no effect
-    OTHER = auto()  # happened at another time than the start of the incident
+    OTHER = auto()  # did not coincide with the start of the incident
 
 
 _ROLE_NOTES = {

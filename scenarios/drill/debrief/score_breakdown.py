@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from scenarios.drill.impact_units import ImpactMeter, format_count, list_failed_batches
+from scenarios.drill.impact_units import ImpactMeter, format_count, list_unclean_batches
 from scenarios.drill.log import DrillLog
 from scenarios.drill.recovery import RECOVERY_BATCHES
 from scenarios.drill.rules.v1 import RECOVERY_TARGET_FACTOR
@@ -115,7 +115,7 @@ def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
     if not log.valid_affected_batches:
         began = any(batch.affected for batch in log.batches)
         return "no request batch could be scored during the incident" if began else "none recorded"
-    impacted = list_failed_batches(log)
+    impacted = list_unclean_batches(log)
     meter = ImpactMeter.for_drill(log, drill_spec)
     text = meter.describe(impacted) if impacted else "none in the scored batches"
     # Version 2 also charges for the ongoing impact of an unrecovered drill, which this sentence would not explain.

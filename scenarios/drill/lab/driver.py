@@ -1,13 +1,14 @@
-"""Runs the lab drill, whose service is a live Raft cluster instead of an incident from the catalog.
+"""Runs the lab drill, an on-call exercise in which the trainee must find and end a fault in a live Raft cluster.
 
-The driver injects one fault, such as a hung process on n3, which stays until the trainee ends it. The trainee can
-restart or replace a node, transfer the leadership, or send a simulated repair crew. The crew heals the fault only if
-the trainee's last diagnosis is right.
+The driver injects one planned fault, such as a hung process on n3. The trainee can restart or replace a node, transfer
+the leadership, or send a simulated repair crew. The fault lasts until one of these ends it.
 
-The cluster runs continuously, but is scored in fixed periods called batches. Two numbers measure a batch's impact:
+`LabDriver` implements the `Driver` protocol, which was designed for incidents that rerun a workload and check its
+results. The protocol's terms have these meanings in the lab:
 
-- Its *violation count* is the number of seconds in which an alert was firing.
-- Its *served share* is its throughput relative to the best batch before the fault.
+    batch           A fixed period of the cluster's operation. Each one is scored separately.
+    violations      The seconds of a batch in which an alert was firing.
+    setting change  A one-off operation. For example, `replace=n2` replaces the node n2.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from scenarios.drill.lab.causes import SLOW_LEADER
 from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.operations import IDLE_VALUE
-from scenarios.drill.lab.truth import find_lab_truth
+from scenarios.drill.lab.truth import build_ground_truth
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.resumable import ClaimedCheckpoint, ResumeState
@@ -55,17 +56,18 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """The `Driver` for the lab drill.
+    """Runs the cluster, injects the fault and applies the trainee's operations.
 
     Args:
+        plan: The batches to run, and the seed that selects the fault.
         scale: The factor by which the durations of batches and repairs are multiplied.
         journal: Records the drill's alerts and the trainee's actions.
         observer: Turns the cluster's state into the logs and metrics that the trainee sees.
         monitor: Decides which alerts are firing.
-        requires_faulty_nodes: Whether a repair works only if the trainee also names the faulty nodes.
+        requires_faulty_nodes: Whether the repair crew needs the names of the faulty nodes as well as the root cause.
     """
 
-    needs_unmitigated_rerun = False  # the impact without mitigations is known in advance
+    needs_unmitigated_rerun = False  # see `measure_unmitigated_violations`
 
     def __init__(
         self,
@@ -101,14 +103,15 @@ class LabDriver:
 
     @property
     def settings(self) -> dict[str, str]:
+        """The placeholder value of each operation. These values never change."""
         return self._spec.variant_settings("broken")
 
     def build_resume_state(self) -> ResumeState | None:
-        """Return None: the cluster does not outlive the drill's process."""
+        """Return None: a lab drill cannot be resumed, because the cluster stops with the drill's process."""
         return None
 
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
-        """Do nothing: a lab drill has no resume state."""
+        """Do nothing: a lab drill cannot be resumed."""
 
     @property
     def alert_states(self) -> tuple[AlertState, ...]:
@@ -119,6 +122,7 @@ class LabDriver:
         return self._observer.snapshot()
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
+        """Return the logs and metrics of a completed batch."""
         return replace(self._observations[batch.number], setup_s=batch.began_s)
 
     @asynccontextmanager
@@ -175,15 +179,15 @@ class LabDriver:
     # ---- batches
 
     async def run_batch(self, batch: Batch) -> BatchResult:
-        """Observe the cluster for one batch. Inject the fault if the plan starts the incident here."""
+        """Observe the cluster for one batch. If the incident starts with this batch, inject the planned fault first."""
         began_s = self._journal.batch_began_monotonic_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
         succeeded_before = self._success_count
-        injected_after_s = None
+        fault_offset_s = None
         if batch.affected and not self._fault_injected:
             await self._make_target_leader()
-            injected_after_s = round(time.monotonic() - began_s, 3)
+            fault_offset_s = round(time.monotonic() - began_s, 3)
             await self._inject_planned_fault()
         await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
         elapsed_s = time.monotonic() - began_s
@@ -191,21 +195,25 @@ class LabDriver:
         if not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         observation = self._observations[batch.number] = self._observer.snapshot()
-        violations = round(self._firing_us / SECOND)
+        alerting_s = round(self._firing_us / SECOND)
+        # The throughput relative to the best batch before the fault.
+        served_share = round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3)
         truth = (
-            find_lab_truth(self._fault, observation, violations, injected_after_s) if batch.affected else GroundTruth()
+            build_ground_truth(self._fault, observation, alerting_s, fault_offset_s)
+            if batch.affected
+            else GroundTruth()
         )
         return BatchResult(
             batch.number,
             batch.affected,
             round(self._journal.batch_offset_s, 3),
             self._journal.now_s(),
-            "FAIL" if violations else "PASS",
-            violations,
+            "FAIL" if alerting_s else "PASS",
+            alerting_s,
             self.settings,
             "",
             self._spec.drill.evidence_logs,
-            round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3),
+            served_share,
             truth=truth,
         )
 
@@ -229,17 +237,14 @@ class LabDriver:
             await self._session.submit(self._fault.command)
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 
-    async def unmitigated_violations(self) -> int:
-        """Return the violation count that a batch would have without any mitigation.
-
-        This is the batch's length in seconds, because the fault would keep an alert firing throughout.
-        """
+    async def measure_unmitigated_violations(self) -> int:
+        """Return how many seconds of a batch an alert would fire if the trainee did nothing: all of them."""
         return round(self._batch_s)
 
-    # ---- commands
+    # ---- commands of the trainee and the instructor
 
-    def change_setting(self, change: SettingChange) -> EffectText:
-        """Start the operation that the change stands for (see `scenarios.drill.lab.operations`)."""
+    def apply_mitigation(self, change: SettingChange) -> EffectText:
+        """Start an operation, such as `transfer=n1` or `repair=yes`. Return text that says when it takes effect."""
         self._require_running()
         name, _, value = change.partition("=")
         if value == IDLE_VALUE:
@@ -267,11 +272,16 @@ class LabDriver:
         return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
 
     def restart(self, name: str) -> EffectText:
+        """Restart the node `name`, crashing it first if it is up."""
         self._require_running()
         self._run_in_background(self._submit_operation("restart", name))
         return APPLIED_IMMEDIATELY
 
     def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
+        """Inject an additional fault for the instructor named `actor`. `line` is a lab command, such as `crash n2`.
+
+        `on_result` receives a confirmation once the command has been sent.
+        """
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
         self._run_in_background(self._submit_injection(line, on_result, actor))
@@ -290,10 +300,10 @@ class LabDriver:
         self._journal.add_remark("inject", line, actor)
 
     async def _repair(self, diagnosis: DrillAction, nodes: str, action_index: int) -> None:
-        """Simulate a repair crew: wait, then heal the fault if the diagnosis is right.
+        """Simulate the repair crew: wait, then heal the fault if the trainee has identified it correctly.
 
         Args:
-            nodes: The nodes that the trainee named as faulty, or "" without `requires_faulty_nodes`.
+            nodes: The nodes that the trainee named as faulty, or "" if `requires_faulty_nodes` is false.
             action_index: The position in the journal of the `repair` action, which receives the result.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
@@ -302,7 +312,9 @@ class LabDriver:
         if correct:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "diagnosed fault not found"
-        self._observer.write("crew", f"{result}: {diagnosis.argument}{nodes and f' ({nodes})'}", self._view.now_us)
+        self._observer.add_external_line(
+            "crew", f"{result}: {diagnosis.argument}{nodes and f' ({nodes})'}", self._view.now_us
+        )
         self._end_repair(action_index, result, ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR)
 
     def finish(self) -> None:
@@ -322,6 +334,7 @@ class LabDriver:
         self._journal.announce(f"repair crew: {result}")
 
     async def _submit_operation(self, operation: str, node: str) -> None:
+        """Translate the trainee's operation on `node` into a lab command, and submit it."""
         match operation:
             case "restart" if self._view.nodes[node].process == "down":
                 line = f"restart {node}"

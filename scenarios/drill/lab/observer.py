@@ -1,7 +1,7 @@
 """Converts cluster telemetry into what the trainee of a lab drill can observe: log lines, processes and metrics.
 
-A *lab drill* is an on-call drill on a Raft cluster with an injected fault. Observations are collected per *batch*, a
-fixed period of the cluster's operation. They include each process's longest *log gap*, a period of silence.
+A *lab drill* is an on-call drill on a Raft cluster with an injected fault. The drill is divided into periods of equal
+length, called *batches*, and each has its own observations.
 
 Invariant: injected faults are hidden, and so is what a real operator could not know, such as whether a failure
 detector's suspicion is correct.
@@ -93,7 +93,10 @@ class LabObserver:
         self._view = view
 
     def update(self, view: ClusterView) -> None:
-        """Record the new log lines and log gaps in `view`, and sample the metrics once per second."""
+        """Record the new log lines in `view`, and sample the metrics once per second.
+
+        Also track the longest time for which each node has not reported its state. A long gap reveals a hung process.
+        """
         self._view = view
         new_lines = (
             view.log[len(view.log) - (view.log_total - self._log_total) :] if view.log_total > self._log_total else ()
@@ -110,8 +113,8 @@ class LabObserver:
             self._sampled_us = view.now_us
             self._sample_metrics(view)
 
-    def write(self, process: str, text: str, at_us: Micros) -> None:
-        """Add a line to the log of `process`, a source other than a node, such as the simulated repair crew."""
+    def add_external_line(self, process: str, text: str, at_us: Micros) -> None:
+        """Add a line that does not come from the cluster, such as a repair's result, to the log of `process`."""
         self._append_line(process, text, at_us)
 
     def _append_line(self, process: str, text: str, at_us: Micros, kind: str = "", value: float | None = None) -> None:

@@ -1,9 +1,10 @@
-"""Builds the answer key against which a lab drill is scored.
+"""Builds the ground truth and the rubric against which a lab drill is scored.
 
 In a *lab drill*, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. The drill is divided into
-*batches* of a fixed duration. The answer key has two parts:
-- The `GroundTruth` of each batch: its customer impact, and its *evidence*, the log lines that show the fault.
-- The `Rubric` of the whole drill, which lists the trainee's operations that would fix the fault.
+*batches* of a fixed duration.
+
+- Each batch has a `GroundTruth`: its customer impact, and its *evidence*, the log lines that show the fault.
+- The whole drill has one `Rubric`, which lists the operations that can fix the fault.
 """
 
 from __future__ import annotations
@@ -31,29 +32,29 @@ ABNORMAL_DISK_LATENCY_MIN_MS = 250
 ABNORMAL_RTT_MIN_MS = 50
 
 
-def find_lab_truth(
-    fault: LabFault, observation: BatchObservation, degraded_s: int, injected_after_s: float | None
+def build_ground_truth(
+    fault: LabFault, observation: BatchObservation, alerting_s: int, fault_offset_s: float | None
 ) -> GroundTruth:
-    """Return the ground truth of a batch during or before which the fault was injected.
+    """Build the ground truth of a batch in the incident, which starts when `fault` is injected.
 
     Args:
         observation: Holds the batch's log lines.
-        degraded_s: How long alerts fired during the batch. This is the customer impact.
-        injected_after_s: When the fault began, or None if it began in an earlier batch.
+        alerting_s: How long alerts fired during the batch. This is the customer impact.
+        fault_offset_s: The seconds from the start of the batch to the injection; None if that was in an earlier batch.
     """
     evidence: dict[str, list[int]] = {}
     examples: dict[str, EvidenceExample] = {}
-    for line in observation.lines if degraded_s or injected_after_s is not None else ():
+    for line in observation.lines if alerting_s or fault_offset_s is not None else ():
         if shows := _explain_evidence(fault, line):
             evidence.setdefault(line.file, []).append(line.number)
             examples.setdefault(shows, EvidenceExample(line.file, line.number, shows))
-        elif degraded_s and line.kind == "status" and _status_shows_fault(fault, line):
+        elif alerting_s and line.kind == "status" and _status_shows_fault(fault, line):
             evidence.setdefault(line.file, []).append(line.number)
     return GroundTruth(
         evidence={file: tuple(numbers) for file, numbers in evidence.items()},
         details=(" ".join(fault.nodes),),
-        impact=degraded_s,
-        faults=() if injected_after_s is None else (InjectedFault(injected_after_s, fault.event),),
+        impact=alerting_s,
+        faults=() if fault_offset_s is None else (InjectedFault(fault_offset_s, fault.event),),
         examples=tuple(examples.values()),
     )
 
@@ -79,7 +80,7 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
             return "the node is behind the leader"
         case observer.CLIENT_LATENCY if value >= HIGH_LATENCY_US / MS:
             return "client requests are slow"
-        case "ELECT" | "RESIGN" if _has_no_quorum(fault, line):
+        case "ELECT" | "RESIGN" if _was_logged_without_quorum(fault, line):
             return "the node cannot reach a quorum"
     return ""
 
@@ -90,13 +91,14 @@ def _is_suspicion_across_fault(fault: LabFault, line: ObservedLine) -> bool:
     return any((node in fault.nodes) != (line.process in fault.nodes) for node in named)
 
 
-def _has_no_quorum(fault: LabFault, line: ObservedLine) -> bool:
+def _was_logged_without_quorum(fault: LabFault, line: ObservedLine) -> bool:
+    """Return whether the fault keeps the node that logged `line` from reaching a quorum."""
     return fault.loses_quorum or (fault.cause == PARTITION and line.process in fault.nodes)
 
 
 def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
     """Return whether a node's Raft status shows a log that has stopped growing."""
-    return _has_no_quorum(fault, line) or (fault.cause == STALLED_DISK and line.process in fault.nodes)
+    return _was_logged_without_quorum(fault, line) or (fault.cause == STALLED_DISK and line.process in fault.nodes)
 
 
 def build_lab_rubric(seed: int, level: int) -> Rubric:

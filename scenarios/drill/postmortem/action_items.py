@@ -2,8 +2,8 @@
 
 The items come from two sources:
 
-- The recommendations in the incident spec. A recommendation that lists setting changes is done if all of them were in
-  effect when the drill ended.
+- The *recommendations* in the incident spec. One that lists setting changes is done if all of them were in effect when
+  the drill ended. If a spec has no recommendations, its `fixing_actions` (fixes as free text) take their place.
 - The events of the drill. The responder (the trainee) may have made other changes, left the fix incomplete, received no
   alert, or left customer impact to remediate.
 
@@ -37,7 +37,7 @@ _KINDS_BY_URGENCY = ("mitigate", "remediate", "prevent", "detect")
 
 
 class PostmortemItem(msgspec.Struct, frozen=True):
-    """An action item. `kind` is one of `_KINDS_BY_URGENCY`, and the changes in `settings` complete the item."""
+    """An action item with its status. `kind` is one of `_KINDS_BY_URGENCY`. The changes in `settings` complete it."""
 
     kind: str
     text: str
@@ -50,7 +50,7 @@ def list_action_items(facts: IncidentFacts) -> list[PostmortemItem]:
     changed = list_responder_changes(facts)
     in_effect = list_final_settings(facts, changed)
     recommended = _accept_equivalent_values(facts, _list_recommendations(facts), changed)
-    items = [_track_recommendation(facts, item, in_effect, changed) for item in recommended]
+    items = [_item_for_recommendation(facts, recommendation, in_effect, changed) for recommendation in recommended]
     covered = {change for item in items for change in item.settings}
     if facts.is_lab:
         items.insert(0, _item_for_lab_fault(facts))
@@ -64,7 +64,7 @@ def list_action_items(facts: IncidentFacts) -> list[PostmortemItem]:
 
 
 def list_untracked_fixes(facts: IncidentFacts) -> list[str]:
-    """Return the spec's free-text `fixing_actions` that name no setting, so that their status is unknown."""
+    """Return the `fixing_actions` that cannot become action items, because their text names no setting to check."""
     drill = facts.spec.drill
     if drill.action_items:  # `fixing_actions` are only the fallback for a spec without recommendations
         return []
@@ -77,32 +77,39 @@ def _list_recommendations(facts: IncidentFacts) -> list[Recommendation]:
     drill = facts.spec.drill
     if drill.action_items:
         may_need_remediation = facts.impacted_batches or facts.is_impact_unknown
-        return [item for item in drill.action_items if item.kind != "remediate" or may_need_remediation]
-    items = [Recommendation(text=text, settings=_find_changes_in_text(facts, text)) for text in drill.fixing_actions]
-    return [item for item in items if item.settings]
+        return [
+            recommendation
+            for recommendation in drill.action_items
+            if recommendation.kind != "remediate" or may_need_remediation
+        ]
+    recommendations = [
+        Recommendation(text=text, settings=_find_changes_in_text(facts, text)) for text in drill.fixing_actions
+    ]
+    return [recommendation for recommendation in recommendations if recommendation.settings]
 
 
 def _accept_equivalent_values(
-    facts: IncidentFacts, items: list[Recommendation], responder_changes: list[SettingChange]
+    facts: IncidentFacts, recommendations: list[Recommendation], responder_changes: list[SettingChange]
 ) -> list[Recommendation]:
     """Replace a recommended setting value with the responder's value if that was measured to fix the incident."""
     fixing = {
         change for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for change in fix
     }
-    named = {change for item in items for change in item.settings}
-    # Skip the values that an item already recommends.
+    named = {change for recommendation in recommendations for change in recommendation.settings}
+    # Skip the values that are already recommended.
     equivalents = {
         setting_name(change): change
         for change in responder_changes
         if change not in named and look_up_rating(facts.drill.effects, change)[0] is Rating.FIXES
     }
     substituted = []
-    for item in items:
-        # Replace only values that are part of a fix, so that an item with another purpose stays open.
+    for recommendation in recommendations:
+        # Replace only values that are part of a fix, so that a recommendation with another purpose stays open.
         settings = tuple(
-            equivalents.pop(setting_name(change), change) if change in fixing else change for change in item.settings
+            equivalents.pop(setting_name(change), change) if change in fixing else change
+            for change in recommendation.settings
         )
-        substituted.append(msgspec.structs.replace(item, settings=settings))
+        substituted.append(msgspec.structs.replace(recommendation, settings=settings))
     return substituted
 
 
@@ -111,22 +118,25 @@ def _find_changes_in_text(facts: IncidentFacts, text: str) -> tuple[SettingChang
     return tuple(found for found in _ASSIGNMENT.findall(text) if found in known)
 
 
-def _track_recommendation(
-    facts: IncidentFacts, item: Recommendation, in_effect: set[SettingChange], responder_changes: list[SettingChange]
+def _item_for_recommendation(
+    facts: IncidentFacts,
+    recommendation: Recommendation,
+    in_effect: set[SettingChange],
+    responder_changes: list[SettingChange],
 ) -> PostmortemItem:
     """Build the item for a recommendation, with notes on which of its changes were applied."""
-    missing = [change for change in item.settings if change not in in_effect]
-    applied = [change for change in item.settings if change in responder_changes]
-    done = bool(item.settings) and not missing
-    notes = [as_sentence(item.text)]
+    missing = [change for change in recommendation.settings if change not in in_effect]
+    applied = [change for change in recommendation.settings if change in responder_changes]
+    done = bool(recommendation.settings) and not missing
+    notes = [as_sentence(recommendation.text)]
     if done and not applied:
-        notes.append(f"Already in place: {_join_changes(item.settings)}.")
+        notes.append(f"Already in place: {_join_changes(recommendation.settings)}.")
     if applied:
         notes.append(f"Applied during the incident: {_join_changes(applied)}.")
     if missing:
         notes.append(_describe_missing(missing, responder_changes))
-    notes += [note for change in item.settings if (note := _explain_harm(facts, change, in_effect))]
-    return PostmortemItem(item.kind, " ".join(notes), done, item.settings)
+    notes += [note for change in recommendation.settings if (note := _explain_harm(facts, change, in_effect))]
+    return PostmortemItem(recommendation.kind, " ".join(notes), done, recommendation.settings)
 
 
 def _describe_missing(missing: list[SettingChange], responder_changes: list[SettingChange]) -> str:
@@ -196,13 +206,13 @@ def _find_rolled_back_decoy(facts: IncidentFacts, change: SettingChange) -> str:
     return released if is_decoy else ""
 
 
-def _items_for_missing_fix(facts: IncidentFacts, accounted_for: set[SettingChange]) -> Iterator[PostmortemItem]:
+def _items_for_missing_fix(facts: IncidentFacts, applied_or_listed: set[SettingChange]) -> Iterator[PostmortemItem]:
     """Yield an item for the missing part of the minimal fix, if the service has not recovered.
 
-    `accounted_for` has the settings that are not missing: those in effect, and those that another item asks for.
+    Leave out the changes in `applied_or_listed`, which are in effect or belong to another item.
     """
     fix = facts.drill.effects.minimal_fix if facts.drill.effects is not None else ()
-    missing = tuple(change for change in fix if change not in accounted_for)
+    missing = tuple(change for change in fix if change not in applied_or_listed)
     if missing and facts.impacted_batches and not facts.recovery_batches:
         extent = "the minimal fix" if missing == fix else "part of the minimal fix"
         yield PostmortemItem("mitigate", f"Set {_join_changes(missing)}, {extent}.", settings=missing)

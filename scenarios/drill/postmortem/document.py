@@ -172,7 +172,7 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
     if facts.mitigated_s is None:
         if facts.log.valid_affected_batches[-1].clean:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
-        if facts.log.valid_affected_batches[-1] in facts.degraded_batches:
+        if facts.log.valid_affected_batches[-1] in facts.host_limited_batches:
             return "A verified fix was in place, but throughput in the last batch was too low to confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
@@ -207,7 +207,7 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
             f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
-        if facts.meter.source is ImpactSource.METRIC:
+        if facts.meter.source is ImpactSource.MEASURED:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
         if facts.meter.source is ImpactSource.VIOLATIONS and not facts.is_lab and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
@@ -217,9 +217,10 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
     if tolerated := facts.clean_batches_with_impact:
         items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
-    if facts.degraded_batches:
+    if facts.host_limited_batches:
         items.append(
-            f"Not counted: {facts.describe_degraded(facts.degraded_batches)} ({format_batches(facts.degraded_batches)})"
+            f"Not counted: {facts.describe_host_limited(facts.host_limited_batches)} "
+            f"({format_batches(facts.host_limited_batches)})"
         )
     if facts.unmeasured_batches:
         runs = format_count(len(facts.unmeasured_batches), "run")

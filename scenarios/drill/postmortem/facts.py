@@ -1,10 +1,14 @@
 """Computes the facts that several sections of a drill's post-mortem use, such as when the incident was mitigated.
 
-A drill runs the service's workload repeatedly, and each run is a batch. A batch is *clean* if it passed the correctness
-checks and served enough requests.
+A drill runs the service's workload repeatedly, and each run is a batch. Each batch of the incident has one outcome:
 
-A successful response has three moments, in this order: the incident is *mitigated* by a change, the recovery is
-*confirmed* by consecutive clean batches, and the incident is *resolved* by the `resolve` command.
+    clean         It passed the correctness checks and served enough requests.
+    impacted      It was not clean, because of the incident.
+    host-limited  It served too few requests despite a known fix, probably because the host was overloaded.
+    unmeasured    It has no valid result.
+
+An incident ends in three steps. A change *mitigates* it, consecutive clean batches *confirm* the recovery, and the
+trainee *resolves* it with the `resolve` command.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.driver import APPLIED_IMMEDIATELY
 from scenarios.drill.effects import is_measured_fix
-from scenarios.drill.impact_units import ImpactMeter, list_failed_batches
+from scenarios.drill.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
@@ -29,10 +33,8 @@ class IncidentFacts:
     """The facts of one saved drill. Times are seconds since the drill started.
 
     Attributes:
-        impacted_batches: The batches that were not clean because of the incident.
-        degraded_batches: The batches that served too few requests despite a fix, probably because of host overload.
-        unmeasured_batches: The incident's batches without a valid result.
-        recovery_batches: The final streak of clean batches, if it is long enough to count as recovery.
+        impacted_batches, host_limited_batches, unmeasured_batches: The batches with each of these outcomes.
+        recovery_batches: The final streak of clean batches, if it is long enough to confirm the recovery.
         page_s: When the first alert fired, if one did.
         responder_noun: How a sentence refers to the trainees: "responder" or "team".
         is_lab: Whether this is the lab drill, whose incident is a fault in a Raft cluster.
@@ -45,8 +47,9 @@ class IncidentFacts:
         self.is_lab = log.plan.slug == LAB
         self.responder_noun = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
-        self.degraded_batches = [batch for batch in list_failed_batches(log) if self._is_degraded_despite_fix(batch)]
-        self.impacted_batches = [batch for batch in list_failed_batches(log) if batch not in self.degraded_batches]
+        not_clean = list_unclean_batches(log)
+        self.host_limited_batches = [batch for batch in not_clean if self._is_host_limited(batch)]
+        self.impacted_batches = [batch for batch in not_clean if batch not in self.host_limited_batches]
         self.unmeasured_batches = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
         since_s = clean_streak_start_s(log.valid_affected_batches)
@@ -54,8 +57,8 @@ class IncidentFacts:
             batch for batch in log.valid_affected_batches if since_s is not None and batch.began_s >= since_s
         ]
 
-    def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
-        """Return whether a batch that is not clean counts as degraded instead of impacted."""
+    def _is_host_limited(self, batch: BatchResult) -> bool:
+        """Return whether the host, rather than the incident, explains why a batch is not clean."""
         # The batch must have passed the correctness checks with a known fix. A restart, a live change or an injected
         # fault during the batch could also explain its low throughput, so there must have been none.
         effects = self.drill.effects
@@ -76,8 +79,8 @@ class IncidentFacts:
         minutes, seconds = divmod(abs(offset_s), 60)
         return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
 
-    def describe_degraded(self, batches: Iterable[BatchResult]) -> str:
-        """Describe the lowest share of work that the degraded `batches` served, and the probable cause."""
+    def describe_host_limited(self, batches: Iterable[BatchResult]) -> str:
+        """Describe the lowest share of work that the host-limited `batches` served, and the probable cause."""
         share = min(batch.served for batch in batches)
         return (
             f"only {share:.0%} of {self.meter.work_noun} despite a verified fix, "
@@ -96,7 +99,7 @@ class IncidentFacts:
 
     @property
     def clean_batches_with_impact(self) -> list[BatchResult]:
-        """The clean batches that still had some customer impact, but no more than the correctness checks allow."""
+        """The clean batches that affected customers in a way that the correctness checks allow."""
         return [batch for batch in self.log.valid_affected_batches if batch.clean and self.meter.count([batch])]
 
     @property
@@ -136,7 +139,10 @@ class IncidentFacts:
         return next(running, request.at_s)
 
     def is_resolve_accepted(self, request: ActionRecord) -> bool:
-        """Return whether a `resolve` command was accepted, which requires the last completed batch to be clean."""
+        """Return whether a `resolve` command was accepted, which requires the last completed batch to be clean.
+
+        An accepted command resolves the incident only once the recovery is confirmed.
+        """
         return is_resolve_accepted(self.log.valid_affected_batches, request.at_s)
 
     @property

@@ -100,7 +100,7 @@ def _batch_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
     def similarity(batch: BatchResult) -> tuple[bool, bool, bool, int]:
-        if batch.invalid or batch in facts.degraded_batches:
+        if batch.invalid or batch in facts.host_limited_batches:
             return True, batch.invalid, False, 0
         change_count = 0 if batch.clean else sum(at_s <= batch.began_s for at_s in changes_s)
         return False, batch.affected, batch.clean, change_count
@@ -117,8 +117,8 @@ def _describe_batch_series(facts: IncidentFacts, batches: Sequence[BatchResult])
         return f"no valid result, {format_count(len(batches), 'run')} excluded"
     if not first.affected:
         return "normal operation"
-    if first in facts.degraded_batches:
-        return facts.describe_degraded(batches)
+    if first in facts.host_limited_batches:
+        return facts.describe_host_limited(batches)
     return facts.meter.describe_clean(batches) if first.clean else facts.meter.describe(batches)
 
 

@@ -6,6 +6,8 @@ helpful and needless. The decision draws on two sources:
 - The drill's `Rubric`, which lists the known fixes and the changes that are known to be helpful, harmful or neutral.
 - The impact in the batches (runs of the service's workload) before and after the change.
 
+`scenarios.drill.scoring` selects the version of the rules for a drill.
+
 Invariant: a change that may have contributed to the recovery is never assessed as needless.
 """
 
@@ -31,7 +33,8 @@ _ASSESSMENT_BY_OUTCOME = {
     ActionOutcome.REPAIRED: Assessment.HELPFUL,
     ActionOutcome.WRONG_REPAIR: Assessment.WRONG_REPAIR,
 }
-# A repeated change can end an incident too: the trainee may have applied the fix, undone it and applied it again.
+# The assessments of a change that may have ended the incident. REPEATED is one, because the trainee may have applied
+# the fix, undone it and applied it again.
 _ASSESSMENTS_OF_POSSIBLE_FIXES = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)
 
 
@@ -70,8 +73,9 @@ def mitigation_time_s(log: DrillLog) -> float | None:
     return max(before) if before else min(during, default=since_s)
 
 
-def _batch_end_s(log: DrillLog, began_s: float) -> float:
-    return next(batch.ended_s for batch in log.valid_affected_batches if batch.began_s == began_s)
+def _batch_end_s(log: DrillLog, batch_start_s: float) -> float:
+    """Return the end time of the incident's batch that started at `batch_start_s`."""
+    return next(batch.ended_s for batch in log.valid_affected_batches if batch.began_s == batch_start_s)
 
 
 def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]) -> Assessment:
@@ -100,8 +104,8 @@ def _assess_previously_used_value(
 ) -> Assessment | None:
     """Assess a value that the setting has had before. Return None for a new value.
 
-    Undoing a release or an earlier change is a rollback. Entering the same change again, or the current value, is a
-    repeat.
+    Undoing an earlier change is a rollback, whether the trainee or a simulated deployment made it. Entering the same
+    change again, or the current value, is a repeat.
     """
     name, _, value = record.action.argument.partition("=")
     own = [

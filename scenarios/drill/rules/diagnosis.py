@@ -15,7 +15,7 @@ from scenarios.drill.log import DrillLog
 from scenarios.drill.rules.evidence import RELEVANT_LINES_COUNTED_MAX, supports_diagnosis
 from scenarios.drill.score import DIAGNOSIS_PART, AssessedPin, Deduction, Reason
 
-DETAIL_POINTS = 10  # of the diagnosis points
+DETAIL_POINTS = 10  # the part of the diagnosis points that the detail is worth
 # The share of the diagnosis points that is lost if no evidence supports the correct root cause.
 UNSUPPORTED_DIAGNOSIS_LOST_SHARE = 1 / 2
 

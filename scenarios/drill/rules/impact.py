@@ -1,8 +1,12 @@
 """Scores the customer impact of a drill under version 2 of the scoring rules.
 
-The service's workload runs repeatedly, and each run is a batch. Impact is free while the trainee investigates. It costs
-points only in *late* batches, which start after the first page plus the target time to mitigate. Further points are
-lost if the service has not recovered when the drill ends.
+The service's workload runs repeatedly, and each run is a batch. The trainee has a *target time* to mitigate, counted
+from the first page. A batch that starts after that deadline is *late*. The late batches that still have impact cost
+this share of the points:
+
+    sum(relative impact * duration) / (IMPACT_BUDGET_FACTOR * target time)
+
+Further points are lost if the service has not recovered when the drill ends.
 """
 
 from __future__ import annotations
@@ -21,8 +25,7 @@ from scenarios.drill.targets import target_times
 # partial mitigation from counting as a fix: one double payment per batch is still an incident.
 RELATIVE_IMPACT_MIN = 0.25
 RELATIVE_IMPACT_MAX = 2.0
-# How much late impact costs all points, in multiples of the target time. With a target of 180 s, that is 360 s at a
-# relative impact of 1, or 720 s at 0.5.
+# With a target time of 180 s, all points are lost after 360 s at a relative impact of 1, or after 720 s at 0.5.
 IMPACT_BUDGET_FACTOR = 2
 
 
@@ -73,19 +76,20 @@ def _unrecovered_share(log: DrillLog) -> float:
 
 
 def measure_customer_impact(log: DrillLog) -> CustomerImpact:
-    """Summarize the impact for the `Score`. Without late batches, an unrecovered drill is judged by its last batch."""
+    """Total the incident's violations, and average the relative impact of the late batches."""
     batches = list_late_batches(log)
     if not batches and clean_streak_start_s(log.valid_affected_batches) is None:
-        batches = log.valid_affected_batches[-1:]  # its impact is assumed to continue
+        # The drill ended unrecovered before the deadline. Assume that the impact of its last batch continues.
+        batches = log.valid_affected_batches[-1:]
     shares = [relative_impact(log, batch) for batch in batches]
     violations = sum(batch.violations for batch in log.valid_affected_batches)
     return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
 
 
-def impact_deductions(log: DrillLog, points: float) -> Iterator[Deduction]:
-    """Yield the deductions from the `points` that are available for customer impact."""
-    late = round(points * min(1.0, _late_impact_share(log)), 1)
+def impact_deductions(log: DrillLog, max_points: float) -> Iterator[Deduction]:
+    """Yield the deductions from the `max_points` that are available for customer impact."""
+    late = round(max_points * min(1.0, _late_impact_share(log)), 1)
     text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
     yield Deduction(Reason.LATE_IMPACT, late, text, IMPACT_PART)
-    ongoing = min(points - late, points * _unrecovered_share(log))
+    ongoing = min(max_points - late, max_points * _unrecovered_share(log))
     yield Deduction(Reason.UNRECOVERED_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)

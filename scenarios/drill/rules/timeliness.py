@@ -1,7 +1,13 @@
 """Scores how quickly the trainee responded to the page, under version 2 of the scoring rules.
 
-Acknowledging, mitigating, setting the severity and posting status updates each have a target time (see
-`scenarios.drill.targets`). A late response loses some of its points, and a missing one loses all of them.
+Three parts of the score depend on time:
+
+- Acknowledgement: the time until the trainee acknowledges the page.
+- Recovery: the time until the mitigation that restores the service.
+- Communication: the time until the severity is set, and the longest gap between status updates.
+
+Each time has a target (see `scenarios.drill.targets`). A late response loses some of its points, and a missing one
+loses all of them.
 """
 
 from __future__ import annotations
@@ -26,11 +32,12 @@ from scenarios.drill.score import (
 )
 from scenarios.drill.targets import target_times
 
-SEVERITY_POINTS = 2  # of the communication points
-UPDATE_POINTS = 3  # of the communication points
+SEVERITY_POINTS = 2  # for setting the severity on time
+UPDATE_POINTS = 3  # for posting status updates often enough
 
 
 def measure_response_times(log: DrillLog) -> ResponseTimes:
+    """Measure the time of each response from the page. The diagnosis is timed from the acknowledgement, if any."""
     start_s = response_start_s(log)
 
     def elapsed(at_s: float | None, from_s: float = start_s) -> float | None:
@@ -48,25 +55,32 @@ def measure_response_times(log: DrillLog) -> ResponseTimes:
     )
 
 
-def recovery_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
+def recovery_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
+    """Yield the deduction from `max_points` for a late or missing recovery."""
     if times.recover_s is None:
-        yield Deduction(Reason.NOT_RECOVERED, points, "the service did not recover", RECOVERY_PART)
+        yield Deduction(Reason.NOT_RECOVERED, max_points, "the service did not recover", RECOVERY_PART)
     else:
         target_s = target_times(log).recovery_s
-        yield _late_deduction(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
+        yield _late_deduction(
+            Reason.LATE_RECOVERY, RECOVERY_PART, max_points, "mitigated after", times.recover_s, target_s
+        )
 
 
-def ack_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
+def ack_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
+    """Yield the deduction from `max_points` for a late or missing acknowledgement."""
     if not log.alerts:  # the console accepts neither an acknowledgement nor communication before the page
         return
     if times.acknowledge_s is None:
-        yield Deduction(Reason.NO_ACK, points, "no page was acknowledged", ACK_PART)
+        yield Deduction(Reason.NO_ACK, max_points, "no page was acknowledged", ACK_PART)
     else:
         target_s = target_times(log).ack_s
-        yield _late_deduction(Reason.LATE_ACK, ACK_PART, points, "acknowledged after", times.acknowledge_s, target_s)
+        yield _late_deduction(
+            Reason.LATE_ACK, ACK_PART, max_points, "acknowledged after", times.acknowledge_s, target_s
+        )
 
 
 def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    """Yield the deductions for setting the severity and posting status updates late, or not at all."""
     if log.is_v1_script or not log.alerts:
         return
     targets = target_times(log)
@@ -87,11 +101,14 @@ def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[De
 
 
 def _late_deduction(
-    code: Reason, part: str, max_points: float, event: str, elapsed_s: float, target_s: float
+    reason: Reason, part: str, max_points: float, text_prefix: str, elapsed_s: float, target_s: float
 ) -> Deduction:
-    """Return the deduction for a response that took `elapsed_s`. It has 0 points if the response was on time."""
+    """Return the deduction from one `part` of the score for a response that took `elapsed_s`; 0 points if on time.
+
+    Its text reads like "acknowledged after 45 s (target 30 s)", where `text_prefix` is "acknowledged after".
+    """
     lost = max_points * (1 - score_for_time(elapsed_s, target_s))
-    return Deduction(code, lost, f"{event} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
+    return Deduction(reason, lost, f"{text_prefix} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
 
 
 def _longest_update_gap_s(log: DrillLog) -> float:

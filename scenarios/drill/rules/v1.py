@@ -1,7 +1,9 @@
 """Version 1 of the drill scoring rules, which applies to drills saved by earlier releases of faultline.
 
-The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page. Impact counts
-only in *late* batches: workload runs that started after the target time to acknowledge.
+The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
+
+A drill runs the service's workload repeatedly, and each run is a batch. Impact costs points only late in the incident:
+a batch is *late* if it starts after the deadline for acknowledging the page.
 
 Do not change these rules: saved drills must keep their scores.
 """
@@ -80,16 +82,17 @@ def _pinned_files(log: DrillLog) -> list[str]:
 
 
 def _response_times(
-    log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None
+    log: DrillLog, paged_at_s: float | None, mitigated_at_s: float | None, diagnosed_at_s: float | None
 ) -> ResponseTimes:
-    if page_s is None:
+    """Convert moments, in seconds since the drill started, to the durations that are scored."""
+    if paged_at_s is None:
         return ResponseTimes()
-    acked_s = next((record.at_s for record in log.actions if record.action.verb == Verb.ACKNOWLEDGE), None)
+    acked_at_s = next((record.at_s for record in log.actions if record.action.verb == Verb.ACKNOWLEDGE), None)
     return ResponseTimes(
-        page_s=round(page_s, 1),
-        acknowledge_s=_seconds_since(acked_s, page_s),
-        diagnose_s=_seconds_since(diagnosed_s, page_s if acked_s is None else acked_s),
-        recover_s=_seconds_since(recovered_s, page_s),
+        page_s=round(paged_at_s, 1),
+        acknowledge_s=_seconds_since(acked_at_s, paged_at_s),
+        diagnose_s=_seconds_since(diagnosed_at_s, paged_at_s if acked_at_s is None else acked_at_s),
+        recover_s=_seconds_since(mitigated_at_s, paged_at_s),
     )
 
 
@@ -98,7 +101,7 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
 
 
 def list_late_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
-    """Return the incident's valid batches that started late. If no alert fired, return all of them."""
+    """Return the late batches that have a usable result. If no alert fired, every batch of the incident is late."""
     from_s = log.alerts[0].at_s + drill.target_ack_s * log.target_multiplier if log.alerts else 0.0
     return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 
@@ -106,7 +109,7 @@ def list_late_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
 def _customer_impact(
     log: DrillLog, affected_batches: Sequence[BatchResult], late_batches: Sequence[BatchResult]
 ) -> CustomerImpact:
-    """Compute the mean impact of the late batches.
+    """Total the violations of the whole incident (`affected_batches`), and average the impact of `late_batches`.
 
     A batch's impact is the larger of its violation count relative to an unmitigated batch, and the share of its
     expected work that it did not complete.

@@ -31,7 +31,7 @@ class FakeDriver(IncidentDriver):
         await self.may_finish.wait()
         return self.result(batch)
 
-    async def unmitigated_violations(self) -> int:
+    async def measure_unmitigated_violations(self) -> int:
         return 10
 
 

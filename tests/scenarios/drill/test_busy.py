@@ -64,7 +64,7 @@ async def test_failure_of_a_measured_fix_on_a_busy_host_is_not_scored(
     monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3))
     drill.load_probes.measure_core_share = lambda: core_share
-    drill.is_measured_fix = lambda settings: has_fix
+    drill.are_settings_a_fix = lambda settings: has_fix
     drill.perform(DrillAction(Verb.MITIGATE, "fencing=on"))
     default_result = drill.driver.result
 
@@ -90,4 +90,4 @@ async def test_failure_of_a_measured_fix_on_a_busy_host_is_not_scored(
 def test_measured_fix_excludes_partial_fixes_and_unmeasured_changes(changes: dict[str, str], is_fix: bool) -> None:
     spec = load_incident("2pc-in-doubt").spec
     drill = create_session(spec, plan_drill(spec, 21, 1), (), Path("/nowhere"), 1.0, {}, lambda text: None)
-    assert drill.is_measured_fix(spec.variant_settings("broken") | changes) == is_fix
+    assert drill.are_settings_a_fix(spec.variant_settings("broken") | changes) == is_fix

@@ -142,7 +142,7 @@ def test_rejected_mitigation_names_no_setting_that_configures_the_failure() -> N
             session = FakeSession(spec, plan_drill(spec, 1, 3))
             for name in conflict.settings.keys() - hidden:
                 try:
-                    session.driver.change_setting(f"{name}={conflict.settings[name]}")
+                    session.driver.apply_mitigation(f"{name}={conflict.settings[name]}")
                 except UsageError as error:
                     named.setdefault(spec.slug, set()).update(hidden & set(re.findall(r"(\w+)=", str(error))))
     assert "2pc-in-doubt" in named

@@ -133,7 +133,7 @@ def test_alert_follows_its_value_and_clears_after_a_whole_batch() -> None:
     assert run_until(2).message == "charges: 2"
     assert run_until(3).message == "charges: 5"
     assert [page.message for page in pages] == ["charges: 2"]
-    monitor.begin_batch()
+    monitor.reset()
     monitor.start_workload(NS)
     assert run_until(1) == AlertState("Charges", is_firing=True, message="charges: 5", current=1)
     monitor.end_workload(3 * NS)

@@ -33,8 +33,8 @@ from tui.modes.drill.debrief_view import (
     Debrief,
     DebriefedBatch,
     DetailReview,
+    EffectsSummary,
     LostPoints,
-    MeasuredEffects,
     Mitigation,
     ScorePart,
     SettingEffect,
@@ -93,7 +93,7 @@ def build_debrief(
         penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
         incomparable_reason=explain_incomparability(drill),
         pins=score.pins,
-        detail_review=_build_detail(drill),
+        detail_review=_review_detail_answer(drill),
         command_argument=command_argument(spec.slug),
         impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
@@ -101,32 +101,32 @@ def build_debrief(
     )
 
 
-def _summarize_effects(log: DrillLog, measured: Effects | None, warnings: tuple[str, ...]) -> MeasuredEffects:
+def _summarize_effects(log: DrillLog, effects: Effects | None, warnings: tuple[str, ...]) -> EffectsSummary:
     """List the measured effect of each setting on its own, marking those that the trainee changed."""
-    if measured is None:
-        return MeasuredEffects(warnings=warnings)
+    if effects is None:
+        return EffectsSummary(warnings=warnings)
     trainee_settings = {action.action.argument for action in log.actions if action.action.verb == Verb.MITIGATE}
     settings = tuple(
         SettingEffect(
-            effect.changes[0],
-            measured.classify(effect),
-            effect.violations,
-            effect.changes[0] in trainee_settings,
-            _explain_served(measured, effect),
+            measurement.changes[0],
+            effects.classify(measurement),
+            measurement.violations,
+            measurement.changes[0] in trainee_settings,
+            _explain_served(effects, measurement),
         )
-        for effect in measured.single_change_runs
+        for measurement in effects.single_change_runs
     )
-    return MeasuredEffects(
-        settings, measured.unmitigated.violations, measured.minimal_fix, measured.measured_locally, warnings
+    return EffectsSummary(
+        settings, effects.unmitigated.violations, effects.minimal_fix, effects.measured_locally, warnings
     )
 
 
-def _explain_served(measured: Effects, effect: Measurement) -> str:
+def _explain_served(effects: Effects, measurement: Measurement) -> str:
     """Compare the share of requests served with and without a setting: "71% served, 41% without it"."""
-    shares = measured.describe_served(effect)
+    shares = effects.describe_served(measurement)
     # A setting can reduce the violations and still be rated as making the incident worse, because fewer requests are
     # served. That rating needs an explanation.
-    if measured.classify(effect) is Rating.WORSENS and effect.violations < measured.unmitigated.violations:
+    if effects.classify(measurement) is Rating.WORSENS and measurement.violations < effects.unmitigated.violations:
         return f"fewer violations, but fewer requests are served ({shares})"
     return shares
 
@@ -153,8 +153,8 @@ def _list_action_items(facts: IncidentFacts) -> tuple[str, ...]:
     return (*tracked, *list_untracked_fixes(facts))
 
 
-def _build_detail(drill: SavedDrill) -> DetailReview | None:
-    """Return the follow-up question about the diagnosis with the trainee's answer, or None if it was not scored."""
+def _review_detail_answer(drill: SavedDrill) -> DetailReview | None:
+    """Review the answer to a question such as "Which worker was paused?". Return None if it was not scored."""
     score = drill.score
     if score.is_detail_correct is None:
         return None

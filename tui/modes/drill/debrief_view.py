@@ -84,7 +84,7 @@ class DetailReview(msgspec.Struct, frozen=True):
     accepted_text: str
 
 
-class MeasuredEffects(msgspec.Struct, frozen=True):
+class EffectsSummary(msgspec.Struct, frozen=True):
     """What each setting change does on its own, as measured by `faultline matrix` outside the drill."""
 
     settings: tuple[SettingEffect, ...] = ()  # empty if the incident has not been measured
@@ -118,7 +118,7 @@ class Debrief(msgspec.Struct, frozen=True):
     mitigations: tuple[Mitigation, ...]
     lesson: str
     action_items: tuple[str, ...]  # for the post-mortem
-    effects: MeasuredEffects | None = None  # None in the lab drill, where the right mitigation depends on the fault
+    effects: EffectsSummary | None = None  # None in the lab drill, where the right mitigation depends on the fault
 
     penalties: tuple[LostPoints, ...] = ()  # subtracted from the sum of `parts`, as for hints
     incomparable_reason: str = ""  # why a valid score cannot be compared with other trainees' scores

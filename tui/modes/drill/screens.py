@@ -50,9 +50,8 @@ class ConsoleScreen(ModeScreen):
 
     PANES = tuple(Pane(name, PANE_TITLES[name]) for name in CONSOLE_PANES)
     VIEW = DrillView
-    TITLE_BAR_ID = (
-        "drill_title"  # this and the next two name the panes (see `DrillMode.panes`) that draw the fixed rows
-    )
+    # The panes in `DrillMode.panes` that draw the title, summary and narration bars.
+    TITLE_BAR_ID = "drill_title"
     SUMMARY_BAR_ID = "batches"
     NARRATION_BAR_ID = "console_narrator"
     _dialog = ""
@@ -79,7 +78,7 @@ class ConsoleScreen(ModeScreen):
         return (dialog_pane,) if self.single else (dialog_pane, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
-        """Update the dialog and the side panes, then repaint as `ModeScreen` does."""
+        """Update the dialog and every visible pane. Return the number of changed lines."""
         dialog = ui.mode_state(DrillState).dialog
         if dialog != self._dialog:
             self._dialog = dialog
@@ -97,6 +96,7 @@ class ConsoleScreen(ModeScreen):
         return changed
 
     def _paint_side_pane(self, name: str, view: View, ui: UiState) -> int:
+        """Update one of the `SIDE_PANES`. Return the number of changed lines."""
         widget = self._find_widget(name)
         rows = self._painter.rows(name, view, ui, widget.content_width, widget.content_height)
         return widget.show(
@@ -121,14 +121,14 @@ class ConsoleScreen(ModeScreen):
         return ("log",) if focused == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
+        """Return the number of extra lines in the ALERTS pane, the only content that changes this screen's layout."""
         assert isinstance(view, DrillView)
         return count_extra_alert_lines(view)
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Set the heights of the ALERTS pane and of the row that contains it.
+        """Set the heights of the ALERTS pane and of the row that contains it, with `item_count` extra lines.
 
-        `item_count` is the result of `count_extra_alert_lines`. `stacked` is true if a small terminal shows two panes
-        at once.
+        `stacked` is true if a small terminal shows two panes at once.
         """
         small = ALERTS_HEIGHT_SMALL + item_count
         above = self.query_one("#above").styles

@@ -1,5 +1,7 @@
 """`BrowserConsole`: the screen on which one member of a team drill works, with its own focus, search and dialogs.
 
+A member is a responder, who works on the incident, the instructor, who supervises, or a read-only observer.
+
 The console handles no network connections. The caller passes in keys and clicks, and fetches the resulting screen. For
 example, `press("slash", "/")` opens the log search, and `render()` then returns the new screen.
 
@@ -8,7 +10,7 @@ The console reuses the terminal dashboard's key handling and drill controller. T
 
 Invariants:
 - Keys can trigger only the actions that the member's role allows (see `tui.web.drill.permissions`).
-- The console has no code that quits, suspends, copies, or reads or writes a file.
+- A user cannot quit or suspend the host's process, use its clipboard, or read or write its files.
 - A console reads the drill's state only when it receives input or is rendered, so an unused one costs no CPU time.
 """
 
@@ -46,7 +48,7 @@ UNAVAILABLE = "not available in a browser"
 
 
 class BrowserConsole:
-    """The console of `member`. `spawn` runs a coroutine in the background.
+    """The console of `member` in the drill `shared`. `spawn` runs a coroutine in the background.
 
     Attributes:
         size: The columns and rows of the screen, at least 80 by 24.
@@ -88,13 +90,13 @@ class BrowserConsole:
             self.store.set_mode_view(self._shared.team_view(self.member))
             self._handle.refresh()
 
-    def leave_waiting_room(self) -> None:
+    def show_home_screen(self) -> None:
         """Replace the introduction, which is shown until the drill starts, with the first screen for this role."""
         self.sync()
-        self._controller.leave_waiting_room()
+        self._controller.show_home_screen()
 
     @property
-    def watched(self) -> str:
+    def watched_responder(self) -> str:
         """The name of the responder whose screen an instructor is watching on this console, or ""."""
         state = self.store.ui.mode_state(TeamState)
         return state.watched if state.overlay == "watch" and self.member.role == Role.INSTRUCTOR else ""
@@ -199,8 +201,6 @@ class BrowserConsole:
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 
-    # Copying, suspending, quitting, `submit` and `confirm` do not apply in a browser, and only show a message.
-
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         if self._toast_timer is not None:
             self._toast_timer.cancel()
@@ -218,12 +218,12 @@ class BrowserConsole:
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
         self._spawn(work)
 
-    def open(self, what: str, *arguments: object) -> None:
-        """Open the overlay named `what`. Only "help" is available in a browser."""
-        if what == "help":
+    def open(self, name: str, *arguments: object) -> None:
+        """Open the overlay `name`. Only "help" is available in a browser."""
+        if name == "help":
             self._controller.open_overlay("help")
         else:
-            self._reject(what)
+            self._reject(name)
 
     def request_frame(self) -> None:
         self.on_change()
@@ -240,19 +240,24 @@ class BrowserConsole:
         return [box for band in bands for box in band if box.name == name]
 
     def copy(self, what: str) -> None:
+        """Reject a request to copy to the host's clipboard."""
         self._reject("copy")
 
     def suspend_to_shell(self) -> None:
+        """Reject a request for the host's shell."""
         self._reject("shell")
 
     def request_quit(self) -> None:
+        """Explain how to leave. The drill keeps running."""
         self.show_toast("close this tab to leave; open your link again to rejoin")
 
     def submit(self, text: str) -> None:
+        """Reject the lab command `text`."""
         self._reject(text)
 
-    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        self._reject(text)
+    def confirm(self, command: str, warning: str, confirmation_word: str, on_confirm: Callable[[], None]) -> None:
+        """Reject a lab command that needs confirmation."""
+        self._reject(command)
 
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
         raise NotImplementedError("the drill's controller uses no timers")

@@ -3,8 +3,7 @@
 A member is, for example, a responder, who works on the incident, or the instructor, who supervises the drill. The
 classes extend those of the single-user drill, whose working screen is the *console*. They add two things:
 - The instructor's keys, for example to send a hint or to pause the drill.
-- *Pages*: full-screen views that cover the console, such as the help or the list of team members. They are unrelated to
-  paging an on-call engineer.
+- *Overlays*: full-screen views that cover the console, such as the help or the list of team members.
 """
 
 from __future__ import annotations
@@ -70,10 +69,10 @@ class TeamController(DrillController):
         super().__init__(context, handle)
         self._shared = handle.shared
         self._member = handle.member
-        self._home: Overlay = "overview" if handle.member.role == Role.INSTRUCTOR else ""
+        self._home_overlay: Overlay = "overview" if handle.member.role == Role.INSTRUCTOR else ""
         self.prompts |= {f"{command}:": partial(self._on_instructor_key, command) for command in _INSTRUCTOR_PROMPTS}
         self._handlers |= {
-            "start-drill": partial(self._attempt, partial(self._shared.start, self._member)),
+            "start-drill": partial(self._run_and_show_error, partial(self._shared.start, self._member)),
             "team-page": partial(self.open_overlay, "team"),
             "close-page": self._close_overlay,
             "show-overview": partial(self.open_overlay, "overview"),
@@ -81,7 +80,9 @@ class TeamController(DrillController):
             "send-hint": partial(self._prompt_instructor, "hint"),
             "add-note": partial(self._prompt_instructor, "note"),
             "inject-fault": partial(self._prompt_instructor, "inject"),
-            "toggle-pause": lambda: self._instruct("resume" if self._console.view.is_paused else "pause"),
+            "toggle-pause": lambda: self._send_instructor_command(
+                "resume" if self._console.view.is_paused else "pause"
+            ),
         }
 
     @property
@@ -119,16 +120,16 @@ class TeamController(DrillController):
         )
         self._store.dispatch(r.StateChanged(opened))
 
-    def leave_waiting_room(self) -> None:
-        """Switch to the overview overlay (for the instructor) or the console (for others) when the drill starts."""
-        self.open_overlay(self._home)
+    def show_home_screen(self) -> None:
+        """Show the role's main screen: the overview overlay for the instructor, and the console for everyone else."""
+        self.open_overlay(self._home_overlay)
 
     def _close_overlay(self) -> None:
         state = self._state
         if not state.has_started:
             self.open_overlay("guide")
         elif state.overlay == "guide" or state.previous_overlay in _TEXT_OVERLAYS:
-            self.open_overlay(self._home)
+            self.open_overlay(self._home_overlay)
         else:
             self.open_overlay(state.previous_overlay)
 
@@ -177,9 +178,9 @@ class TeamController(DrillController):
             return
         self._store.dispatch(r.PromptClosed())
         if prompt.value.strip():
-            self._instruct(f"{command} {prompt.value}")
+            self._send_instructor_command(f"{command} {prompt.value}")
 
-    def _instruct(self, line: str) -> None:
+    def _send_instructor_command(self, line: str) -> None:
         """Send an instructor's command, such as `pause`, to the drill, and show the response."""
 
         def send() -> None:
@@ -188,9 +189,9 @@ class TeamController(DrillController):
                 response = "drill paused; press space to resume"
             self._dashboard.show_toast(response)
 
-        self._attempt(send)
+        self._run_and_show_error(send)
 
-    def _attempt(self, command: Callable[[], None]) -> None:
+    def _run_and_show_error(self, command: Callable[[], None]) -> None:
         """Call `command`, and show the error if it raises `UsageError`."""
         try:
             command()

@@ -30,7 +30,7 @@ from tui.widgets.borders import border_row, fill_to_width, make_row_printable
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 TOP_ROWS = 3  # the title bar, the team bar and the results of the workload runs
-MESSAGE_ROWS = 3  # a suggestion of what to do next and the status line, or else a prompt
+MESSAGE_ROWS = 3  # normally the suggested next step and the status line; an open prompt replaces both
 _TEAM_PANES = {
     "team_bar": panes.render_team_bar,
     "narrator": panes.render_next_step,
@@ -59,10 +59,10 @@ _OPENING_KEYS = {"pins": "p", "service": "o", "activity": "t"}
 
 
 class Screen:
-    """Renders one console. `allowed_modes` is restricted to the key bindings that the user's role may use.
+    """Renders one console. `allowed_modes` supplies the panes and the key bindings, filtered by the user's role.
 
     Attributes:
-        painter: Holds the tracebacks of panes that failed.
+        painter: Renders the content of each pane, and records the traceback if that fails.
     """
 
     def __init__(self, allowed_modes: ModeSet) -> None:
@@ -117,7 +117,7 @@ class Screen:
         return self.painter.rows(name, view if name in _TEAM_PANES else view.drill, ui, width, height)
 
     def _render_framed_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
-        """Return a pane's rows inside its border."""
+        """Return a pane's rows, including its border."""
         state = ui.mode_state(TeamState)
         is_focused = box.name == (state.overlay or find_focused_pane(ui))
         title = DIALOG_TITLES[ui.mode_state(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]

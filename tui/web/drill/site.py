@@ -42,7 +42,7 @@ REDRAW_GAP_S: Final = 0.01
 
 
 class _Display:
-    """A console, the `Channel` that broadcasts it, and the browser tabs (`viewers`) that show it."""
+    """Delivers a console to browser tabs: `channel` broadcasts its frames, and `viewers` are the tabs' connections."""
 
     def __init__(self, console: BrowserConsole, channel: Channel) -> None:
         self.console = console
@@ -88,8 +88,8 @@ class DrillSite:
 
     Attributes:
         links: The link of each member. The observers' link has the key `OBSERVER`.
-        last_input: An object that is replaced whenever input or a toast changes a console. For as long as
-            it stays the same, the users are idle.
+        activity_token: An opaque object for detecting idle periods. It is replaced whenever input or a temporary
+            message changes a console.
         on_presence: Called with a member and True when the member's first tab connects, and False when the last closes.
     """
 
@@ -109,7 +109,7 @@ class DrillSite:
         self._observers_budget = RenderBudget(OBSERVERS_CORE_SHARE)
         self._changed = asyncio.Event()
         self._was_waiting = not shared.has_started
-        self.last_input = object()
+        self.activity_token = object()
         self.links: dict[Member, Link] = {}
         self.on_presence: Callable[[Member, bool], None] = lambda member, is_connected: None
         for member in (*shared.team.members, OBSERVER):
@@ -157,7 +157,7 @@ class DrillSite:
         budget = self._observers_budget if member == OBSERVER else None
         display = _Display(console, Channel(partial(self._render, console), budget))
         console.on_change = partial(self._invalidate, display)
-        console.on_bell = partial(_ring, display)
+        console.on_bell = partial(_ring_bell, display)
         return display
 
     def _connect(self, member: Member, viewer: Viewer) -> Handler:
@@ -166,7 +166,7 @@ class DrillSite:
         else:
             display = self._named[member.name]
         display.viewers.append(viewer)
-        viewer.set_page(self._describe_page(member))
+        viewer.set_page(self._build_web_page(member))
         viewer.show(display.channel)
         self._shared.add_connections(member, 1)
         display.channel.invalidate()
@@ -183,7 +183,8 @@ class DrillSite:
         if not self._shared.count_connections(member):
             self.on_presence(member, False)
 
-    def _describe_page(self, member: Member) -> Page:
+    def _build_web_page(self, member: Member) -> Page:
+        """Return the title, banner and download links of the web page around a member's console."""
         has_documents = self._shared.view.debrief is not None
         role = ROLE_NAMES[member.role]
         return Page(
@@ -201,7 +202,7 @@ class DrillSite:
             self._was_waiting = False
             for display in self._displays:
                 if display.viewers:  # the others see the guide when they connect
-                    display.console.leave_waiting_room()
+                    display.console.show_home_screen()
 
     async def redraw_on_change(self) -> None:
         """Redraw the connected consoles after each change of the drill or the team, until cancelled."""
@@ -211,20 +212,20 @@ class DrillSite:
             for display in self._displays:
                 if display.viewers:
                     for viewer in display.viewers:
-                        viewer.set_page(self._describe_page(display.console.member))
+                        viewer.set_page(self._build_web_page(display.console.member))
                     display.channel.invalidate()
                     await asyncio.sleep(REDRAW_GAP_S)
 
     def _invalidate(self, changed: _Display) -> None:
         """Redraw a console, and the consoles of any instructors who are watching its screen."""
-        self.last_input = object()
+        self.activity_token = object()
         changed.channel.invalidate()
         for display in self._named.values():
-            if display.console.watched == changed.console.member.name:
+            if display.console.watched_responder == changed.console.member.name:
                 display.channel.invalidate()
 
     def _render(self, console: BrowserConsole) -> Frame:
-        watched = self._named.get(console.watched)
+        watched = self._named.get(console.watched_responder)
         rows = console.render() if watched is None else console.render_watching(watched.console)
         style_of = self._styles.style_for_span
         base = self._styles.base
@@ -232,7 +233,8 @@ class DrillSite:
         return Frame(console.size[0], lines, _to_rgb(base.color), _to_rgb(base.bgcolor))
 
 
-def _ring(display: _Display) -> None:
+def _ring_bell(display: _Display) -> None:
+    """Sound the bell in each tab that shows a responder's console."""
     if display.console.member.is_responder:
         for viewer in display.viewers:
             viewer.bell()

@@ -58,7 +58,7 @@ def test_lines_are_numbered_per_file_and_have_levels():
     observer = LabObserver()
     observer.begin(view)
     observer.update(fold_all(view, [change(view, "down"), change(view, "up", 4343, 99)]))
-    observer.write("crew", "fault repaired", view.now_us)
+    observer.add_external_line("crew", "fault repaired", view.now_us)
     lines = [(line.origin, line.number, line.level) for line in observer.snapshot().lines]
     assert lines == [("kv[n2]", 1, "ERROR"), ("kv[n2]", 2, "INFO"), ("crew", 1, "INFO")]
 

@@ -10,7 +10,7 @@ from scenarios.drill.ground_truth import matches_detail
 from scenarios.drill.lab.causes import CAUSES, PARTITION, STALLED_DISK
 from scenarios.drill.lab.faults import LabFault
 from scenarios.drill.lab.plan import plan_lab_drill
-from scenarios.drill.lab.truth import find_lab_truth
+from scenarios.drill.lab.truth import build_ground_truth
 from scenarios.drill.log_lines import ObservedLine
 from scenarios.drill.observations import BatchObservation
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
@@ -26,11 +26,11 @@ LINES = (
 
 @pytest.mark.parametrize(("kind", "expected"), [(PARTITION, {"trace/n3": (1,)}), (STALLED_DISK, {"trace/n1": (1,)})])
 def test_evidence_depends_on_the_fault(kind: str, expected: dict[str, tuple[int, ...]]) -> None:
-    assert find_lab_truth(LabFault(kind, ("n1",)), BatchObservation(lines=LINES), 10, None).evidence == expected
+    assert build_ground_truth(LabFault(kind, ("n1",)), BatchObservation(lines=LINES), 10, None).evidence == expected
 
 
 def test_detail_needs_every_affected_node_and_no_other() -> None:
-    details = find_lab_truth(LabFault(PARTITION, ("n1", "n4")), BatchObservation(), 10, None).details
+    details = build_ground_truth(LabFault(PARTITION, ("n1", "n4")), BatchObservation(), 10, None).details
     answers = ("N4 and n1", "n1", "n1 n2 n3 n4 n5")
     assert [matches_detail(answer, details) for answer in answers] == [True, False, False]
 

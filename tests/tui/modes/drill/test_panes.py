@@ -34,7 +34,7 @@ from tests.tui.drill_views import (
     finished_log,
 )
 from tests.tui.row_text import joined_text
-from tui.modes.drill.debrief_view import MeasuredEffects, Mitigation, SettingEffect
+from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffect
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
@@ -263,7 +263,7 @@ def test_setting_effect_and_reason_share_a_row() -> None:
             "protocol=saga", Rating.MITIGATES, 0, was_applied=False, served_note="71% served, 41% without it"
         ),
     )
-    view = replace(RECOVERED, debrief=replace(result, effects=MeasuredEffects(alone, unmitigated_violations=7)))
+    view = replace(RECOVERED, debrief=replace(result, effects=EffectsSummary(alone, unmitigated_violations=7)))
     text = joined_text(mitigations.rows(view, ui_state(), 90, 12))
     assert "protocol=saga 0 reduces impact: 71% served, 41% without it" in text
     assert "no change 7" in text
@@ -280,7 +280,7 @@ def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
     result = debriefed().debrief
     assert result is not None
     for measurable in (True, False):
-        view = replace(RECOVERED, debrief=replace(result, effects=MeasuredEffects() if measurable else None))
+        view = replace(RECOVERED, debrief=replace(result, effects=EffectsSummary() if measurable else None))
         assert ("matrix" in joined_text(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
@@ -490,7 +490,7 @@ def test_narrator_says_enter_submits_selected_diagnosis() -> None:
 def test_debrief_reports_an_unusable_effects_file(alone):
     view = replace(
         RECOVERED,
-        debrief=replace(debriefed().debrief, effects=MeasuredEffects(alone, warnings=("effects.json is damaged",))),
+        debrief=replace(debriefed().debrief, effects=EffectsSummary(alone, warnings=("effects.json is damaged",))),
     )
     assert "effects.json is damaged" in joined_text(mitigations.rows(view, ui_state(), 90, 20))
 
@@ -532,5 +532,5 @@ def test_long_metric_name_is_not_truncated():
 
 def test_rating_of_a_long_setting_is_not_truncated():
     effect = SettingEffect("delivery=qos1-persistent", Rating.PART_OF_FIX, 12, was_applied=False)
-    view = replace(RECOVERED, debrief=replace(debriefed().debrief, effects=MeasuredEffects((effect,))))
+    view = replace(RECOVERED, debrief=replace(debriefed().debrief, effects=EffectsSummary((effect,))))
     assert Rating.PART_OF_FIX.text in joined_text(mitigations.rows(view, ui_state(), 46, 20))

@@ -11,7 +11,7 @@ from tui.web.drill.console import BrowserConsole
 def open_console(drill: SteppedDrill, member: Member) -> BrowserConsole:
     """Return a new console on the role's first screen. Its background work, such as a search, never runs."""
     console = BrowserConsole(drill.shared, member, lambda work: work.close())
-    console.leave_waiting_room()
+    console.show_home_screen()
     return console
 
 

@@ -56,7 +56,7 @@ async def test_watched_screen_fits_above_the_instructors_prompt(drill: SteppedDr
     instructor.size = size
     for key in ("2", "9", "8", "i"):
         press(instructor, key)
-        assert instructor.watched == BOB.name
+        assert instructor.watched_responder == BOB.name
         assert_fits(instructor.render_watching(bob), size)
 
 
@@ -84,7 +84,7 @@ async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(
     press(console, "up")
     assert text_of(console) != end
     press(console, "escape")
-    assert (console.store.ui.mode_state(TeamState).overlay, console.watched) == ("watch", BOB.name)
+    assert (console.store.ui.mode_state(TeamState).overlay, console.watched_responder) == ("watch", BOB.name)
 
 
 async def test_responder_is_not_advised_to_use_the_commanders_keys(drill: SteppedDrill) -> None:
