@@ -121,7 +121,7 @@ class FakePlayback(FakeSession):
         return PlaybackProgress(self.playback_time_us, self.length_us, found.chapter_at(self.place), found)
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
-        begins = [chapter.event_count for chapter in self.position.outline.chapters]
+        begins = [chapter.event_count for chapter in self.progress.outline.chapters]
         later = min((place for place in begins if place > self.place), default=len(self._playback))
         return self.step(
             (later if chapters > 0 else max((place for place in begins if place < self.place), default=1)) - self.place

@@ -43,6 +43,9 @@ class RecordingDashboard:
     def copy(self, what: str) -> None:
         self.opened.append(f"copy {what}")
 
+    def suspend_to_shell(self) -> None:
+        self.opened.append("shell")
+
     def request_quit(self) -> None:
         self.left = True
 
