@@ -116,7 +116,7 @@ async def test_stopped_supervisor_is_killed_by_the_detaching_client(
 _FRONT = """
 import asyncio, json, sys
 from cluster.session.live import LiveSession
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.fold import fold
 from tests.cluster.supervisor.labs import Listener, standing
 
