@@ -23,7 +23,14 @@ from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.catalog.files import builtin_slug as builtin_slug
-from scenarios.catalog.files import builtin_spec_files, directory_name, module_path, read_builtin_spec, summarize_errors
+from scenarios.catalog.files import (
+    builtin_spec_files,
+    directory_name,
+    find_builtin_spec_files,
+    module_path,
+    read_builtin_spec,
+    summarize_errors,
+)
 from scenarios.catalog.files import read_spec_text as read_spec_text
 from scenarios.catalog.listing import CatalogEntry as CatalogEntry
 from scenarios.catalog.loading import Incident as Incident
@@ -53,7 +60,8 @@ class SpecScan(msgspec.Struct, frozen=True):
     Attributes:
         builtin_specs: The valid specs of the built-in incidents.
         builtin_errors: A one-line error for each invalid built-in spec, by directory name.
-        packs, pack_errors: As in `PackScan`.
+        packs: The entry of each pack, even if its spec is invalid.
+        pack_errors: The errors that belong to no pack, such as a missing directory or a duplicate slug.
     """
 
     builtin_specs: tuple[IncidentSpec, ...]
@@ -96,10 +104,7 @@ def find_entry(slug: str) -> CatalogEntry:
         suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
         message = f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)"
         raise UnknownIncident("; ".join([message, *missing_directory_errors(REGISTRY.search_path())]))
-    return _build_entry(
-        rows_by_slug[slug],
-        _read_spec_files(file for file in builtin_spec_files() if file.parent.name == directory_name(slug)),
-    )
+    return _build_entry(rows_by_slug[slug], _read_spec_files(find_builtin_spec_files(slug)))
 
 
 def load_specs() -> list[IncidentSpec]:
@@ -147,7 +152,7 @@ def incident_file(slug: str, name: str) -> Path:
 
 
 def _package_name(slug: str) -> str:
-    folder = next((file.parent for file in builtin_spec_files() if file.parent.name == directory_name(slug)), None)
+    folder = next((file.parent for file in find_builtin_spec_files(slug)), None)
     if folder is None:
         raise UnknownIncident(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
     return f"scenarios.{folder.parent.name}.{folder.name}"

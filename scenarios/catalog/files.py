@@ -5,6 +5,7 @@ A built-in incident lives in `scenarios/FAMILY/NAME/`, where NAME is derived fro
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -25,6 +26,17 @@ _SPEC_CACHE_SIZE = 256
 
 def builtin_spec_files() -> Iterator[Path]:
     return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
+
+
+def find_builtin_spec_files(slug: str) -> list[Path]:
+    """Return the spec files of the built-in incident `slug`: normally one, or none if there is no such incident."""
+    name = directory_name(slug)
+    # Reject paths, and spellings that only a case-insensitive file system would find.
+    if not (name.isidentifier() and name.islower()):
+        return []
+    with os.scandir(_SCENARIOS_DIR) as entries:
+        candidates = [f"{family.path}/{name}/{SPEC_FILE}" for family in entries if family.is_dir()]
+    return [Path(file) for file in sorted(filter(os.path.isfile, candidates))]
 
 
 def builtin_slug(directory: Path) -> str | None:

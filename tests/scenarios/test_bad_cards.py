@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import gzip
 import json
+import os
 import re
 import shutil
 import sys
@@ -167,3 +168,26 @@ def test_incident_whose_import_fails_exits_2_with_one_line(folder, monkeypatch, 
     assert run(["run", "stale-lock-holder"]) == USAGE
     (line,) = capsys.readouterr().err.splitlines()
     assert f"scenarios/election/stale_lock_holder/{expected}" in line
+
+
+def test_lookup_of_one_incident_does_not_list_the_others(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    listed = []
+    scandir = os.scandir
+
+    def record_scandir(path):
+        listed.append(Path(path))
+        return scandir(path)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "scandir", record_scandir)
+        entry = catalog.find_entry("double-refund")
+        file = catalog.incident_file("double-refund", "oracle.py")
+    assert entry.spec.slug == "double-refund"
+    assert file == folder / "transactions/double_refund/oracle.py"
+    assert set(listed) == {folder}
+
+
+@pytest.mark.parametrize("slug", ["", "..", "../transactions/double_refund", "double_refund/", "Double-Refund", "a\0"])
+def test_path_or_misspelling_selects_no_builtin_incident(slug: str) -> None:
+    with pytest.raises(UsageError, match="unknown incident"):
+        catalog.incident_file(slug, "oracle.py")
