@@ -59,11 +59,16 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
 
     Attributes:
         action: The type of the fault, such as "pause" or "delay".
-        nth: The number of the hit that triggers the fault.
-        block_earlier_hits: Makes the hits before the `nth` wait at the failpoint: all if true, or the last N.
         delay_ms: The duration of a "delay" fault.
-        match_field: If set, `nth` is ignored, and hits are selected by this argument of the failpoint, such as "order".
-        hits_left_by_value: How many more hits trigger the fault for each value of that argument, such as `{"o7": 2}`.
+
+    To select a hit by its number:
+        nth: The number of the hit that triggers the fault.
+        block_earlier_hits: If true, the tasks that make the earlier hits wait at the failpoint until the fault is
+            injected. A number, such as 3, makes only the last 3 of those tasks wait.
+
+    To select hits by an argument of the failpoint instead:
+        match_field: The argument, such as "order".
+        hits_left_by_value: How many more hits trigger the fault for each of its values, such as `{"o7": 2}`.
     """
 
     failpoint: str
@@ -97,7 +102,7 @@ class SetSkew(msgspec.Struct, frozen=True, array_like=True, tag="skew"):
 
 
 class TypeText(msgspec.Struct, frozen=True, array_like=True, tag="type"):
-    """Insert text that the user typed into an editor process."""
+    """Insert text that the user entered into a shared document. The editors of the ot-divergence incident handle it."""
 
     text: str
 

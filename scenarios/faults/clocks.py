@@ -1,7 +1,7 @@
 """Injects clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
 
-A step (`FaultStep`) is one fault of an incident run. A skew step shifts the wall clock of a process. The offset of a
-process is the sum of its active skews.
+A skew fault shifts the wall clock of a process. The process's *offset* is the sum of its active skews. Each fault is
+represented by a `FaultStep`, an entry of the run's fault schedule.
 
 Invariants:
 - Only the wall clock that a process reads changes. Its timers and all record timestamps use true time.
@@ -16,29 +16,28 @@ from cluster.commands.model import Command, Skew
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from scenarios.faults.log import CallLater, FaultLog
-from scenarios.faults.steps import FaultStep
+from scenarios.faults.steps import CreateManualStep, FaultStep
 from scenarios.record_writer import now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.spec.faults import Fault
 
 
 class ClockFaults:
-    """Tracks the active skews. The callback `send_skew(process, skew_ms)` sends a process its offset."""
+    """Tracks the active skews. The callback `send_offset(process, offset_ms)` sends a process its offset."""
 
-    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], call_later: CallLater) -> None:
+    def __init__(self, log: FaultLog, send_offset: Callable[[str, float], None], call_later: CallLater) -> None:
         self._log = log
-        self._send_skew = send_skew
+        self._send_offset = send_offset
         self._call_later = call_later
         self._active_steps: dict[str, list[FaultStep]] = {}
         self._manual_steps: list[FaultStep] = []
-        # Process -> (total skew sent, step, whether the step begins or ends).
+        # Process -> (offset sent, step, whether the step begins or ends).
         self._unconfirmed: dict[str, list[tuple[float, FaultStep, bool]]] = {}
 
-    def execute(self, command: Command, create_step: Callable[..., FaultStep], skewable: Container[str]) -> str:
+    def execute(self, command: Command, create_step: CreateManualStep, skewable: Container[str]) -> str:
         """Execute a `skew` command from the user and return the response text. Return "" for any other command.
 
-        `create_step` builds the step for the fault. `skewable` names the processes whose clocks can be skewed. Raise
-        `UsageError` for any other target.
+        `skewable` names the processes whose clocks can be skewed. Raise `UsageError` for any other target.
         """
         if not isinstance(command, Skew):
             return ""
@@ -68,42 +67,43 @@ class ClockFaults:
         return f"heal {', '.join(step.fault.target for step in active)}" if active else ""
 
     def begin(self, step: FaultStep, processes: Iterable[str]) -> None:
-        """Start a skew step on the named processes."""
+        """Start a skew fault on the named processes."""
         processes = tuple(processes)
         self._log.begin(step, processes)
         for name in processes:
             self._active_steps.setdefault(name, []).append(step)
-            self._send_offset(name, step, is_start=True)
+            self._announce_change(name, step, is_start=True)
 
-    def on_skew_applied(self, process: str, skew_ms: float) -> None:
+    def on_offset_applied(self, process: str, offset_ms: float) -> None:
         """Handle a process's acknowledgement of an offset.
 
         An acknowledgement is cumulative: it also covers the offsets that were sent to this process earlier.
         """
         pending = self._unconfirmed.get(process, [])
         while pending:
-            skew, step, is_start = pending.pop(0)
+            sent_ms, step, is_start = pending.pop(0)
             if not is_start:
                 self._log.confirm_end(step, process, now_ns() // 1_000)
             elif self._log.confirm_start(step, process, now_ns() // 1_000) and step.duration_ms is not None:
                 self._call_later(step.duration_ms, lambda step=step: self._end_step(step))  # type: ignore[misc]
-            if skew == skew_ms:
+            if sent_ms == offset_ms:
                 return
 
-    def resend_skew(self, process: str) -> None:
+    def resend_offset(self, process: str) -> None:
         """Resend the current offset to a process that has just connected."""
         if self._active_steps.get(process):
-            self._send_skew(process, self._total_skew_ms(process))
+            self._send_offset(process, self._offset_ms(process))
 
     def _end_step(self, step: FaultStep) -> None:
         for name, steps in self._active_steps.items():
             if step in steps:
                 steps.remove(step)
-                self._send_offset(name, step, is_start=False)
+                self._announce_change(name, step, is_start=False)
 
-    def _send_offset(self, process: str, step: FaultStep, *, is_start: bool) -> None:
-        self._unconfirmed.setdefault(process, []).append((self._total_skew_ms(process), step, is_start))
-        self._send_skew(process, self._total_skew_ms(process))
+    def _announce_change(self, process: str, step: FaultStep, *, is_start: bool) -> None:
+        """Send a process its new offset after a skew has started or ended, and expect an acknowledgement."""
+        self._unconfirmed.setdefault(process, []).append((self._offset_ms(process), step, is_start))
+        self._send_offset(process, self._offset_ms(process))
 
-    def _total_skew_ms(self, process: str) -> float:
+    def _offset_ms(self, process: str) -> float:
         return sum(step.skew_ms for step in self._active_steps[process])

@@ -1,11 +1,11 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-A *link* is the network path from one process to another, written as a `DirectedLink` such as ("w1", "payd"). Each link
-has one *rule* (`LinkRule`), which combines all of its current faults. An *injector* enforces the rules. It is either a
-proxy, or a built-in cluster whose servers enforce them themselves. A `step` parameter is one of the run's faults.
+A link is the network path from one process to another, such as ("w1", "payd"). All current faults on a link combine
+into one `LinkRule`. The rule is enforced by the link's *injector*: its proxy, or, within a cluster that faultline
+implements itself, the servers at its ends.
 
-When a fault starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It logs the start
-or end once all of them have acknowledged that version.
+Each fault is a `FaultStep`, an entry of the run's fault schedule. When it starts or ends, `LinkFaults` sends a new
+version of the rules to the affected injectors. It logs the start or end once all of them have acknowledged it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Protocol
 from scenarios.faults.log import CallLater, FaultLog
 from scenarios.faults.steps import FaultStep
 from scenarios.record_writer import now_ns
-from scenarios.spec.faults import RESPONSE_FAULTS, Fault
+from scenarios.spec.faults import RESPONSE_FAULTS
 from scenarios.spec.link_rules import ActiveNetworkFault, LinkRule, ResponseFault, rules_by_link
 from scenarios.spec.link_targets import DirectedLink
 
@@ -32,7 +32,7 @@ class LinkInjector(Protocol):
     def name(self) -> str: ...
 
     @property
-    def pairs(self) -> frozenset[DirectedLink]:
+    def links(self) -> frozenset[DirectedLink]:
         """The links that this injector controls."""
 
     def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
@@ -53,9 +53,9 @@ class LinkFaults:
         self._unconfirmed: dict[str, list[tuple[int, FaultStep, bool]]] = {}
 
     @property
-    def pairs(self) -> frozenset[DirectedLink]:
+    def links(self) -> frozenset[DirectedLink]:
         """Every link that supports faults."""
-        return frozenset(pair for injector in self._injectors for pair in injector.pairs)
+        return frozenset(link for injector in self._injectors for link in injector.links)
 
     @property
     def rules(self) -> dict[DirectedLink, LinkRule]:
@@ -69,20 +69,20 @@ class LinkFaults:
                 injector.apply(self._version, self._rules_for_injector(injector))
 
     def _rules_for_injector(self, injector: LinkInjector) -> dict[DirectedLink, LinkRule]:
-        return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
+        return {link: rule for link, rule in self.rules.items() if link in injector.links}
 
-    def begin(self, step: FaultStep, pairs: frozenset[DirectedLink]) -> None:
-        """Start a fault on the links `pairs`, and send the new rules to the affected injectors."""
+    def begin(self, step: FaultStep, links: frozenset[DirectedLink]) -> None:
+        """Start a fault on `links`, and send the new rules to the affected injectors."""
         if step.fault.do == "reset":
-            self._resets.update(pairs)
+            self._resets.update(links)
         if step.has_end:
-            self._active[step] = _build_active_fault(step, pairs)
-        self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
-        self._send_rules(step, pairs, is_start=True)
+            self._active[step] = _build_active_fault(step, links)
+        self._log.begin(step, [injector.name for injector in self._injectors if injector.links & links])
+        self._send_rules(step, links, is_start=True)
 
-    def _send_rules(self, step: FaultStep, pairs: frozenset[DirectedLink], *, is_start: bool) -> None:
+    def _send_rules(self, step: FaultStep, links: frozenset[DirectedLink], *, is_start: bool) -> None:
         self._version += 1
-        affected = [injector for injector in self._injectors if injector.pairs & pairs]
+        affected = [injector for injector in self._injectors if injector.links & links]
         if not affected:
             # No acknowledgement is needed. Log the step anyway, so that the fault log is the same when a run's settings
             # leave a link unused.
@@ -103,29 +103,17 @@ class LinkFaults:
         if not is_start:
             self._log.confirm_end(step, injector, at_us)
         elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
-            self._call_later(step.undone_after_ms, lambda: self._undo(step))
-
-    def _undo(self, step: FaultStep) -> None:
-        """End a fault whose duration has elapsed."""
-        self.end(step)
+            self._call_later(step.undone_after_ms, lambda: self.end(step))
 
     def end(self, step: FaultStep) -> bool:
         """End a fault. Return False if it had already ended."""
         active = self._active.pop(step, None)
         if active is not None:
-            self._send_rules(step, active.pairs, is_start=False)
+            self._send_rules(step, active.links, is_start=False)
         return active is not None
 
 
-def selected_field_values(fault: Fault) -> tuple[str, ...]:
-    """Return the values, such as order IDs, that identify the requests whose responses a fault drops or delays.
-
-    A fault with `where = { order = ["o1", "o2"] }` gives ("o1", "o2"). A fault that applies to any request gives ("",).
-    """
-    return next(iter(fault.where.values()), ("",))
-
-
-def _build_active_fault(step: FaultStep, pairs: frozenset[DirectedLink]) -> ActiveNetworkFault:
+def _build_active_fault(step: FaultStep, links: frozenset[DirectedLink]) -> ActiveNetworkFault:
     fault = step.fault
     response_fault = None
     if fault.do in RESPONSE_FAULTS:
@@ -133,9 +121,9 @@ def _build_active_fault(step: FaultStep, pairs: frozenset[DirectedLink]) -> Acti
         response_fault = ResponseFault(
             step.index,
             next(iter(fault.where), ""),
-            selected_field_values(fault),
+            fault.where_values,
             fault.times_per_value,
             fault.method,
             hold_ms,
         )
-    return ActiveNetworkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)
+    return ActiveNetworkFault(step.index, fault.do, links, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

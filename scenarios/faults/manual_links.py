@@ -1,7 +1,10 @@
 """Executes the user's network fault commands, such as `partition w1 | redis`, during an incident run.
 
-A link from one process to another supports faults if it has a proxy, or if it connects two servers that faultline
-implements itself. A command is rejected unless it selects at least one such link.
+Each command adds a `FaultStep`, which is one entry of the run's fault schedule. It must select at least one link that
+supports its fault. There are three kinds of such links:
+- A link with an RPC proxy supports every fault.
+- A link with a TCP proxy cannot lose messages, or drop or hold responses.
+- A link between two servers that faultline implements itself cannot drop or hold responses.
 
 Invariant: concurrent faults compose with each other and with the spec's, and each ends independently.
 """
@@ -24,7 +27,7 @@ from cluster.commands.model import (
 )
 from cluster.core.errors import UsageError
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.steps import FaultStep
+from scenarios.faults.steps import CreateManualStep, FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import Fault, FaultType
@@ -32,15 +35,13 @@ from scenarios.spec.link_targets import DirectedLink, LinkTarget, selected_links
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
-CreateStep = Callable[..., FaultStep]
-
 
 class _LinkFaultRequest(msgspec.Struct, frozen=True):
     """A requested fault and the links that it applies to."""
 
     fault_type: FaultType
     target: str
-    pairs: frozenset[DirectedLink]
+    links: frozenset[DirectedLink]
     duration_us: int  # 0 for no time limit
     delay_us: int = 0
     jitter_us: int = 0
@@ -50,19 +51,18 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
 
 
 class ManualLinkFaults:
-    """Converts link commands to steps, and remembers the steps for `heal`.
+    """Starts the network faults that the user enters, and remembers them for `heal`.
 
     Args:
-        create_step: Creates a numbered step for a manual fault.
-        resolve_target: Resolves a name or role to processes.
-        stream_links: The links that carry byte streams and so cannot lose messages.
+        resolve_target: Resolves a name, or a role such as `kv.leader`, to processes.
+        stream_links: The links that have a TCP proxy.
         rpc_links: The (client, server) links that have an RPC proxy.
     """
 
     def __init__(
         self,
         link_faults: LinkFaults,
-        create_step: CreateStep,
+        create_step: CreateManualStep,
         resolve_target: Callable[[str], Iterable[str]],
         stream_links: frozenset[DirectedLink],
         rpc_links: frozenset[DirectedLink],
@@ -76,7 +76,7 @@ class ManualLinkFaults:
 
     def _format_supported_links(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
-        links = sorted({tuple(sorted(pair)) for pair in self._link_faults.pairs})
+        links = sorted({tuple(sorted(link)) for link in self._link_faults.links})
         listed = [" | ".join(link) for link in links[:LINKS_LISTED_MAX]]
         return (
             f"; supported links: {', '.join(listed)}{', …' if len(links) > LINKS_LISTED_MAX else ''}" if listed else ""
@@ -91,13 +91,13 @@ class ManualLinkFaults:
         if request is None:
             return ""
         described = f"{fault_name(request.fault_type).replace('_', '-')} {request.target}"
-        if request.pairs.isdisjoint(self._link_faults.pairs):
+        if request.links.isdisjoint(self._link_faults.links):
             raise UsageError(f"{described}: faults cannot be injected on these links{self._format_supported_links()}")
-        if request.loss_probability and request.pairs & self._link_faults.pairs & self._stream_links:
+        if request.loss_probability and request.links & self._link_faults.links & self._stream_links:
             raise UsageError(f"{described}: loss is not supported on a TCP connection; use 'partition' or 'latency'")
         step = self._build_step(request)
-        self._active.append((step, request.pairs))
-        self._link_faults.begin(step, request.pairs)
+        self._active.append((step, request.links))
+        self._link_faults.begin(step, request.links)
         return described
 
     def _build_request(self, command: Command) -> _LinkFaultRequest | None:
@@ -153,7 +153,7 @@ class ManualLinkFaults:
     def _links_touching(self, targets: Iterable[str]) -> frozenset[DirectedLink]:
         """Return every link from or to the named processes."""
         names = {name for target in targets for name in self._resolve_target(target)}
-        return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})
+        return frozenset(link for link in self._link_faults.links if names & {*link})
 
     def _build_step(self, request: _LinkFaultRequest) -> FaultStep:
         fault = Fault(
@@ -175,9 +175,9 @@ class ManualLinkFaults:
         Return the response text, or "" if there were no such faults.
         """
         names = {name for target in targets for name in self._resolve_target(target)}
-        matching = [step for step, pairs in self._active if not names or any(names & {*pair} for pair in pairs)]
+        matching = [step for step, links in self._active if not names or any(names & {*link} for link in links)]
         healed = [step for step in matching if self._link_faults.end(step)]
-        self._active = [(step, pairs) for step, pairs in self._active if step not in matching]
+        self._active = [(step, links) for step, links in self._active if step not in matching]
         return f"heal {', '.join(step.fault.target for step in healed)}" if healed else ""
 
 

@@ -8,6 +8,7 @@ its own trigger.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import Protocol
 
 import msgspec
 
@@ -60,6 +61,20 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
         """The time from the step's start until it is undone, or None if no timer undoes it."""
         # A fault that drops or holds back RPC responses is limited by its number of hits, not by time.
         return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
+
+
+class CreateManualStep(Protocol):
+    """Creates the step for a fault that the user entered, with the next free index."""
+
+    def __call__(
+        self,
+        fault: Fault,
+        *,
+        duration_ms: float | None,
+        delay_ms: float = 0.0,
+        jitter_ms: float = 0.0,
+        skew_ms: float = 0.0,
+    ) -> FaultStep: ...
 
 
 def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[FaultStep, ...]:

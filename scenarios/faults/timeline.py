@@ -20,13 +20,12 @@ import asyncio
 import signal
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
 
 import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.faults.clocks import ClockFaults
-from scenarios.faults.links import LinkFaults, LinkInjector, selected_field_values
+from scenarios.faults.links import LinkFaults, LinkInjector
 from scenarios.faults.log import FaultLog
 from scenarios.faults.processes import ProcessFaults
 from scenarios.faults.steps import MANUAL_INDEX, FaultStep, build_steps
@@ -46,7 +45,7 @@ def _resolve_to_itself(target: str) -> tuple[str, ...]:
 
 
 def _do_nothing(process: str, message: object) -> None:
-    """Ignore a request. This is the default for `Actuators.send_skew` and `Actuators.arm_failpoint`."""
+    """Ignore a request. This is the default for `Actuators.send_offset` and `Actuators.arm_failpoint`."""
 
 
 def _start_group_key(step: FaultStep) -> tuple[object, ...]:
@@ -66,7 +65,7 @@ class Actuators(msgspec.Struct, frozen=True):
         restart: Starts a process again. Returns False if it is still running.
         injectors: The proxies and built-in clusters that apply link faults.
         resolve_target: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
-        send_skew: Sends a process its wall clock offset in milliseconds.
+        send_offset: Sends a process its wall clock offset in milliseconds.
         arm_failpoint: Arms a failpoint in a process.
     """
 
@@ -74,7 +73,7 @@ class Actuators(msgspec.Struct, frozen=True):
     restart: Callable[[str], bool]
     injectors: tuple[LinkInjector, ...] = ()
     resolve_target: Callable[[str], tuple[str, ...]] = _resolve_to_itself
-    send_skew: Callable[[str, float], None] = _do_nothing
+    send_offset: Callable[[str, float], None] = _do_nothing
     arm_failpoint: Callable[[str, Arm], None] = _do_nothing
 
 
@@ -102,7 +101,7 @@ class Timeline:
         self.arm_process = actuators.arm_failpoint
         self.log = FaultLog(file)
         self.processes = ProcessFaults(self.log, actuators.send_signal, actuators.restart, self.call_later)
-        self.clocks = ClockFaults(self.log, actuators.send_skew, self.call_later)
+        self.clocks = ClockFaults(self.log, actuators.send_offset, self.call_later)
         self.links = LinkFaults(self.log, actuators.injectors, self.call_later)
         self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
         self._hits: Counter[tuple[int, str]] = Counter()  # by (step index, `where` value)
@@ -115,18 +114,29 @@ class Timeline:
         self._prompted: set[FaultStep] = set()
         self._approved: set[FaultStep] = set()
 
-    def create_manual_step(self, fault: Fault, **overrides: Any) -> FaultStep:
-        """Create and register a step for a manual fault. `overrides` sets fields of the step."""
+    def create_manual_step(
+        self,
+        fault: Fault,
+        *,
+        duration_ms: float | None = None,
+        delay_ms: float = 0.0,
+        jitter_ms: float = 0.0,
+        skew_ms: float = 0.0,
+        trigger: Trigger | None = None,
+    ) -> FaultStep:
+        """Create and register a step for a manual fault."""
         self._manual_count += 1
-        blank: dict[str, Any] = {
-            "trigger": None,
-            "at_ms": None,
-            "after_ms": 0.0,
-            "duration_ms": None,
-            "delay_ms": 0.0,
-            "jitter_ms": 0.0,
-        }
-        step = FaultStep(MANUAL_INDEX - self._manual_count, fault, **{**blank, **overrides})
+        step = FaultStep(
+            MANUAL_INDEX - self._manual_count,
+            fault,
+            trigger=trigger,
+            at_ms=None,
+            after_ms=0.0,
+            duration_ms=duration_ms,
+            delay_ms=delay_ms,
+            jitter_ms=jitter_ms,
+            skew_ms=skew_ms,
+        )
         self._by_index[step.index] = step
         return step
 
@@ -303,7 +313,7 @@ class Timeline:
         self.log.log_hit(step, operation_id, now_ns() // 1_000)
         self._hits[index, operation_id] += 1
         if step.fault.on == MANUAL_TRIGGER and all(
-            self._hits[index, selected] >= step.fault.times_per_value for selected in selected_field_values(step.fault)
+            self._hits[index, selected] >= step.fault.times_per_value for selected in step.fault.where_values
         ):
             self.links.end(step)  # all requested hits have occurred
 

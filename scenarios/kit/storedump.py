@@ -1,17 +1,16 @@
 """An observer process that copies the on-disk data of ring store nodes to its ledger, for the oracle to check.
 
-The ring store is the built-in Cassandra-style database.
+The ring store is the built-in Cassandra-style database. Its files are read directly, because a query could trigger read
+repair and change the state being observed.
 
 Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. The backend must be named `db`.
 
-For each node, the ledger gets one `held` record with the node's data, and one `removal` record for each peer that the
-node removed from the ring. A `held` record has these fields:
+For each node, the ledger gets one `removal` record per peer that the node removed from the ring, and one dump record
+(of kind `held`) that contains:
     cells: A list of `[key, column, write timestamp, value]`.
     from_ns: When reading began. Writes acknowledged later may be missing.
-    fields: The number of values in `cells`. A deleted value counts as 0, a JSON object as its number of members, and
-        any other value as 1.
-
-The files are read directly, because a query could trigger read repair and change the state being observed.
+    fields: How many data items the cells hold in total. The lww-lost-update incident compares this with the number of
+        profile fields that were written.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ async def main(process: Process) -> None:
 
 
 def _count_fields(value: str | None) -> int:
-    """Return a cell's contribution to the `fields` count of a `held` record."""
+    """Count the data items in a cell: 0 if it was deleted, the members of a JSON object, and otherwise 1."""
     if value is None or not value.startswith("{"):
         return int(value is not None)
     return len(msgspec.json.decode(value, type=dict[str, Any]))

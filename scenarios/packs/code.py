@@ -77,12 +77,14 @@ def import_pack_module(directory: Path, name: str) -> ModuleType:
 class _RequiredFunction:
     """A function that a module of a pack must define, under one of `names` and with these `parameters`.
 
-    `prefix` is "def" or "async def". The constructor raises `PackCodeError` if the module has no such function.
+    The constructor raises `PackCodeError` if the module has no such function.
     """
 
-    def __init__(self, module: ModuleType, names: tuple[str, ...], parameters: tuple[str, ...], prefix: str) -> None:
+    def __init__(
+        self, module: ModuleType, names: tuple[str, ...], parameters: tuple[str, ...], *, is_async: bool = False
+    ) -> None:
         self.file = Path(module.__file__ or "")
-        expected = f"`{prefix} {names[0]}({', '.join(parameters)})`"
+        expected = f"`{'async ' if is_async else ''}def {names[0]}({', '.join(parameters)})`"
         function = next((vars(module)[name] for name in names if name in vars(module)), None)
         if not callable(function):
             raise PackCodeError(self.file, 0, f"does not define {expected}")
@@ -90,7 +92,7 @@ class _RequiredFunction:
         is_local = inspect.isfunction(function) and function.__code__.co_filename == str(self.file)
         self.line = function.__code__.co_firstlineno if is_local else 0
         if not _accepts_parameters(function, parameters) or (
-            inspect.isfunction(function) and inspect.iscoroutinefunction(function) != prefix.startswith("async")
+            inspect.isfunction(function) and inspect.iscoroutinefunction(function) != is_async
         ):
             raise PackCodeError(self.file, self.line, f"expected {expected}")
 
@@ -105,7 +107,7 @@ def _accepts_parameters(function: Callable[..., Any], parameters: tuple[str, ...
 
 def check_process_module(directory: Path, name: str) -> None:
     """Import the module of a process. Raise `PackCodeError` unless it defines `async def main(process)`."""
-    _RequiredFunction(import_pack_module(directory, name), ("main",), ("process",), "async def")
+    _RequiredFunction(import_pack_module(directory, name), ("main",), ("process",), is_async=True)
 
 
 def is_builtin_module(name: str) -> bool:
@@ -116,17 +118,22 @@ def is_builtin_module(name: str) -> bool:
         return False
 
 
-def process_module(directory: Path, name: str) -> str:
-    """Resolve a process's module name to one relative to `scenarios`, trying the pack before the built-in modules."""
+def resolve_process_module(directory: Path, name: str) -> str:
+    """Return the name under which a process's module is imported, relative to the package `scenarios`.
+
+    A pack is imported as a generated subpackage, so its own module `orders` becomes `pack_<hash>.orders`. Any other
+    name, such as `kit.payd`, is a built-in module and is returned unchanged.
+    """
     if module_file(directory, name) is None:
         return name
     return f"{package_for(directory)}.{name}".removeprefix("scenarios.")
 
 
 class PackWorkload:
-    """The workload module of a pack. Without one, the workload is empty and there are no metamorphic cases.
+    """The workload module of a pack. Without one, the workload is empty.
 
-    With `check_cases`, the settings of each metamorphic case (`scenarios.metamorphic`) are validated against `spec`.
+    The module may also list metamorphic cases, each of which reruns the incident with other settings and predicts the
+    verdict. With `check_cases`, those settings are validated against `spec`.
     """
 
     def __init__(self, directory: Path, spec: IncidentSpec | None, *, check_cases: bool = True) -> None:
@@ -141,7 +148,7 @@ class PackWorkload:
             return
         module = import_pack_module(directory, name)
         if is_used or "workload" in vars(module):
-            self._function = _RequiredFunction(module, ("workload",), ("rng",), "def")
+            self._function = _RequiredFunction(module, ("workload",), ("rng",))
         self.METAMORPHIC = _load_metamorphic_cases(module, spec if check_cases else None)
 
     def workload(self, rng: random.Random) -> list[dict[str, Any]]:
@@ -186,7 +193,7 @@ class PackOracle:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         module = import_pack_module(directory, "oracle")
-        self._function = _RequiredFunction(module, _ORACLE_FUNCTIONS, ("records", "params"), "def")
+        self._function = _RequiredFunction(module, _ORACLE_FUNCTIONS, ("records", "params"))
 
     def judge(self, records: Records, params: RunParams) -> OracleResult:
         """Check a run's records. Raise `OracleFailed` if the pack's function fails or its result is invalid."""

@@ -431,10 +431,10 @@ class Orchestrator:
         match message:
             case control.Hello(name=name):
                 self._send_changed_settings(name)
-                self._timeline.clocks.resend_skew(name)
+                self._timeline.clocks.resend_offset(name)
                 self._timeline.links.resend_rules(name)
             case control.SkewApplied(name=name, skew_ms=skew_ms):
-                self._timeline.clocks.on_skew_applied(name, skew_ms)
+                self._timeline.clocks.on_offset_applied(name, skew_ms)
             case control.Ready(name=name):
                 self._ready.add(name)
                 if self._workload_started:  # started late, or for the second time

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from scenarios.catalog import Incident
-from scenarios.packs.code import process_module
+from scenarios.packs.code import resolve_process_module
 from scenarios.records import RunParams
 from scenarios.run.backend_overrides import BackendOverrides, parse_backend_overrides
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
@@ -26,7 +26,7 @@ class RunPlan(msgspec.Struct, frozen=True):
         spec: The incident spec, without the processes, links and faults that the options disable.
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
         failpoints: The failpoints at which the user may inject a fault, such as "pay.before_charge@w1".
-        waits_for_go: Whether the workload starts only when the UI sends the command `GO`.
+        waits_for_go: Whether the workload starts only when the UI sends the command `START_WORKLOAD`.
     """
 
     spec: IncidentSpec
@@ -70,5 +70,7 @@ def plan_run(incident: Incident, options: RunOptions, seed: int, *, has_ui: bool
 
 def _with_pack_modules(spec: IncidentSpec, pack_dir: Path) -> IncidentSpec:
     """Return the spec with importable module names for the processes of a pack (an incident that is not built in)."""
-    processes = tuple(msgspec.structs.replace(proc, app=process_module(pack_dir, proc.app)) for proc in spec.processes)
+    processes = tuple(
+        msgspec.structs.replace(proc, app=resolve_process_module(pack_dir, proc.app)) for proc in spec.processes
+    )
     return msgspec.structs.replace(spec, processes=processes)

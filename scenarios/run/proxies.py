@@ -70,7 +70,7 @@ class Proxies:
     def stream_links(self) -> frozenset[DirectedLink]:
         """The links that carry byte streams to a server, rather than RPCs (`scenarios.kit.rpc`)."""
         return frozenset(
-            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.route.pairs
+            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.route.links
         )
 
     @property
@@ -108,7 +108,7 @@ class ProxyInjector:
 
     def __init__(self, route: ProxyRoute, send: Callable[[str, RunnerMessage], None]) -> None:
         self.name = route.name
-        self.pairs = route.pairs
+        self.links = route.links
         self._send = send
 
     def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:

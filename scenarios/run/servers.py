@@ -48,7 +48,7 @@ class PeerLinkInjector:
 
     def __init__(self, backend: str, group: Group, servers: tuple[str, ...]) -> None:
         self.name = backend
-        self.pairs = frozenset((a, b) for a in servers for b in servers if a != b)
+        self.links = frozenset((a, b) for a in servers for b in servers if a != b)
         self._group = group
         self._tasks: asyncio.TaskGroup
         self._on_applied: Callable[[str, int], None]

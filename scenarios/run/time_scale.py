@@ -7,7 +7,10 @@ verdict.
 The scale is computed from three numbers:
 - `wakeup_latency_ms`: how late a process on this machine wakes up from a short sleep.
 - `core_share`: the fraction of one CPU core that a CPU-bound process gets on this machine.
-- `share_needed`: the fraction of a core that a process of the incident needs at scale 1. Scale 2 halves that need.
+- `core_demand`: the fraction of a core that a process of the incident needs at scale 1. Scale 2 halves that need.
+
+Scales are powers of two. A run uses at most 8; a result of 16 means that the machine is too busy even for that.
+Most callers need only `measure_scale`.
 """
 
 from __future__ import annotations
@@ -43,19 +46,31 @@ def measure_core_share() -> float:
 
 
 def scale_for_latency(wakeup_latency_ms: float) -> int:
-    """Return the scale that a wake-up latency requires: 1, 2, 4, 8 or 16."""
+    """Return the scale that the wake-up latency alone requires, from 1 to 16."""
     # Choose the smallest scale that makes a 100 ms timer at least five times as long as the wake-up latency.
     return next((scale for scale in (1, 2, 4, 8) if wakeup_latency_ms <= 20.0 * scale), 16)
 
 
-def measure_scale(share_needed: float = 0.0) -> int:
-    """Measure the machine's load and return the scale to use: 1, 2, 4 or 8."""
-    return capped_scale(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
+def _required_scale(wakeup_latency_ms: float, core_share: float, core_demand: float = 0.0) -> int:
+    """Return the scale that both the wake-up latency and the core share require, from 1 to 16."""
+    minimum = 1 if core_share >= _LOW_CORE_SHARE else _SCALE_FOR_LOW_SHARE
+    scale_for_share = next((scale for scale in (1, 2, 4, 8) if core_share * scale >= core_demand), 16)
+    return max(minimum, scale_for_share, scale_for_latency(wakeup_latency_ms))
 
 
-def measure_uncapped_scale(share_needed: float = 0.0) -> int:
-    """Measure the machine's load as `measure_scale` does, but return 16 if it is too high for scale 8."""
-    return scale_needed(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
+def capped_scale(wakeup_latency_ms: float, core_share: float, core_demand: float = 0.0) -> int:
+    """Return the scale to use for the given measurements, from 1 to 8."""
+    return min(_SCALE_MAX, _required_scale(wakeup_latency_ms, core_share, core_demand))
+
+
+def measure_scale(core_demand: float = 0.0) -> int:
+    """Measure the machine's load and return the scale to use, from 1 to 8."""
+    return capped_scale(measure_wakeup_latency_ms(), measure_core_share(), core_demand)
+
+
+def measure_uncapped_scale(core_demand: float = 0.0) -> int:
+    """Measure the machine's load and return the scale that it requires, which may be 16."""
+    return _required_scale(measure_wakeup_latency_ms(), measure_core_share(), core_demand)
 
 
 def retry_scale(scale: float) -> float:
@@ -68,19 +83,7 @@ def scale_notice(scale: float) -> str:
     return f"this machine is busy: running with --scale {scale:g} (longer timeouts)"
 
 
-def overload_warning(scale: float, share_needed: float = 0.0) -> str:
+def overload_warning(scale: float, core_demand: float = 0.0) -> str:
     """Measure the machine's load, and return a warning if `scale` is too small for it, else ""."""
-    needed = measure_scale(share_needed)
+    needed = measure_scale(core_demand)
     return f"high CPU load may have affected this run: retry, or use --scale {needed}" if needed > scale else ""
-
-
-def capped_scale(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
-    """Return the result of `scale_needed`, limited to `_SCALE_MAX`."""
-    return min(_SCALE_MAX, scale_needed(wakeup_latency_ms, core_share, share_needed))
-
-
-def scale_needed(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
-    """Return the scale that the given measurements require: 1, 2, 4, 8 or 16."""
-    minimum = 1 if core_share >= _LOW_CORE_SHARE else _SCALE_FOR_LOW_SHARE
-    scale_for_share = next((scale for scale in (1, 2, 4, 8) if core_share * scale >= share_needed), 16)
-    return max(minimum, scale_for_share, scale_for_latency(wakeup_latency_ms))

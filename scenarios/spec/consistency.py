@@ -115,7 +115,7 @@ def _collect_spec_names(spec: IncidentSpec) -> SpecNames:
 
 
 def numbered_process_names(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
-    """Return the process names of each `[[proc]]` that has a `count`."""
+    """Return the process names of each `[[process]]` that has a `count`."""
     return {proc.name: proc.names for proc in spec.processes if proc.count}
 
 

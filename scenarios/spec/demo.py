@@ -1,10 +1,10 @@
 """The `[demo]` table of an incident spec, which scripts the presentation that `faultline demo` gives.
 
 The demo asks the audience a question, and then runs the incident's broken and fixed variants. For each run, it shows
-one number in large digits (the headline number) and a caption that explains what is happening.
+one number in large digits (the *headline number*) and a caption that explains what is happening.
 
     [demo]
-    headline = "A worker pauses while it holds ten locks."
+    headline = "A worker pauses while it holds ten locks."      # the summary
     question = "How many customers pay twice?"
     correct = "all ten"
     wrong = ["none", "one"]
@@ -19,6 +19,9 @@ one number in large digits (the headline number) and a caption that explains wha
 
 Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
 list the captions in chronological order.
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `column`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -55,14 +58,16 @@ _COUNTER_PREFIX = "counter "
 class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     """The `[demo.counter]` table: the number that the demo shows in large digits.
 
-    The number comes from either a column or a counter of the dashboard, which the spec's `[view]` table defines.
+    The number comes from the dashboard that the spec's `[view]` table defines: either from a column of its table, or
+    from one of the single values below the table (`[[view.counter]]`).
 
     Attributes:
-        dashboard_column: The title of the dashboard column from which the number is computed.
-        dashboard_counter: The title of the dashboard counter whose value is shown.
-        aggregate: How the number is computed from the column. "bad" counts its red cells, "sum" adds up its values, and
-            "distinct" counts the different values.
-        is_seconds: Whether the number is a duration in seconds. It is then shown divided by the demo's `scale`.
+        dashboard_column (key `column`): The title of the dashboard column from which the number is computed.
+        dashboard_counter (key `counter`): The title of the single value to show instead.
+        aggregate (key `show`): How the number is computed from the column. "bad" counts its red cells, "sum" adds up
+            its values, and "distinct" counts the different values.
+        is_seconds (key `seconds`): Whether the number is a duration in seconds. It is then shown divided by the demo's
+            `scale`.
     """
 
     title: str
@@ -94,9 +99,12 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
     """The `[demo]` table.
 
     Attributes:
-        summary: The incident in one sentence.
+        summary (key `headline`): The incident in one sentence.
         question: The multiple-choice question that the audience is asked before the run.
-        correct_answer, wrong_answers: The choices, which are shown shuffled.
+        correct_answer (key `correct`): The right choice.
+        wrong_answers (key `wrong`): The other choices. All choices are shown shuffled.
+        headline_number (key `counter`): The number to show in large digits.
+        captions (key `caption`): The captions, in chronological order.
         scale: The factor by which the run is slowed down, so that the audience can read each caption.
     """
 

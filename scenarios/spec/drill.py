@@ -5,6 +5,9 @@ The service runs its workload repeatedly, and each repetition is a *batch*. Afte
 searches the records, which the trainee reads as logs, for violations of rules such as "duplicate_charge".
 
 An `expression` attribute computes a number from the records (`scenarios.spec.expressions`).
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `alert`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -27,7 +30,11 @@ from scenarios.spec.parts import SpecTable, duplicate_errors, empty_text_errors,
 
 
 class ServedMetric(SpecTable, frozen=True):
-    """The `[drill.served]` table: a metric of the service's useful work, and its value in the fixed variant."""
+    """The `[drill.served]` table: a metric of the service's useful work, such as the number of requests served.
+
+    Attributes:
+        fixed_variant_value (key `fixed`): The metric's value when the incident is fixed.
+    """
 
     expression: str = msgspec.field(name="is")
     fixed_variant_value: float = msgspec.field(name="cured")
@@ -99,29 +106,40 @@ class ActionItem(SpecTable, frozen=True, kw_only=True):
 
 
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
-    """The `[drill]` table: the alerts, diagnoses, hints and target times of an on-call drill.
+    """The `[drill]` table. Only the diagnoses are required.
 
-    Only the diagnoses are required. A spec gives them either as `diagnoses` or as `right` and `wrong`.
-
-    Attributes:
-        alert_descriptions: Descriptions of the alerts, for display before anything runs.
-        alert_rules: The alert rules that are evaluated against the records.
-        baseline_variant: The variant that runs while the service is still healthy. "cured" means the fixed variant, and
-            the incident then starts with a switch to the broken settings.
+    The service:
+        service: What the trainee knows about the service in advance.
+        baseline_variant (key `baseline`): The variant that runs while the service is still healthy. With "cured", which
+            a spec writes as "fixed", the incident starts with a switch to the broken settings.
         served: The measure of useful work. Without it, a batch with no violations is healthy even if it did no work.
+
+    The page:
+        alert_rules (key `alert`): The alert rules that are evaluated against the records.
+        alert_descriptions: Descriptions of the alerts, for display before anything runs.
+        target_ack_s, target_recover_s: The target times to acknowledge the page and to recover.
+
+    The diagnosis:
+        diagnoses (key `diagnosis`): The candidate root causes from which the trainee chooses.
+        right, wrong: A short form of `diagnoses`: the texts of the true root cause and of the wrong candidates.
+        detail: A free-text question that only the logs can answer.
+
+    The evidence, which is the log lines that the trainee pins to support a diagnosis:
+        accepts_cited_records (key `cited_evidence`): Whether the records that prove a violation count as evidence.
+        evidence_rules (key `evidence`): Select further records that count.
         evidence_logs: Prefixes of the log files that show the root cause, such as "trace/kv" for kv1, kv2 and so on.
             Files with records that prove a violation need not be listed.
-        diagnoses: The candidate root causes from which the trainee chooses.
-        right, wrong: The texts of the true root cause and of the wrong candidates.
-        fixing_actions, mitigating_actions, harmful_actions: Choices for the questions of `faultline demo`, as text.
-            They fix the incident, only reduce its impact, or make it worse.
+
+    The review and the post-mortem:
         key_evidence: A description of the observation that identifies the root cause.
-        reference: Sources and further reading.
-        target_ack_s, target_recover_s: The target times to acknowledge the page and to recover.
-        trigger: The event that started the incident, as one sentence for the post-mortem.
+        trigger: The event that started the incident, in one sentence.
         severity: The severity that the incident deserves, from 1 (most severe) to 3.
-        evidence_rules: Select the records that count as evidence for the root cause.
-        accepts_cited_records: Whether the records that prove a violation also count as evidence.
+        impact: How to count the customer impact.
+        action_items (key `action_item`): The follow-up work.
+        reference: Sources and further reading.
+
+    Choices for the questions of `faultline demo`, as text:
+        fixing_actions, mitigating_actions, harmful_actions: They fix the incident, reduce its impact, or make it worse.
     """
 
     alert_descriptions: tuple[str, ...] = msgspec.field(default=(), name="alerts")

@@ -1,7 +1,20 @@
-"""The tables of an on-call drill that select records from a run: `[[drill.evidence]]` and `[drill.detail]`.
+"""The `[[drill.evidence]]` and `[drill.detail]` tables of an incident spec, which select records for an on-call drill.
 
-A selection can depend on the violations that the incident's oracle found. Each violation has *subjects*, which are the
-things that it concerns, such as an order ID, and *cites* the records that prove it.
+    [[drill.evidence]]                  # log lines that count as evidence of the root cause
+    source = "trace:lock.lost"
+    violating = "order"                 # only those about an order that was involved in a violation
+
+    [drill.detail]                      # a question whose answer is in the logs
+    question = "Which worker lost its lock?"
+    source = "trace:lock.lost"
+    field = "process"
+
+The incident's oracle finds the violations. Each has *subjects*, which are the things that it concerns, such as an order
+ID, and *cites* the records that prove it. A process is *faulted* if a fault paused, terminated or restarted it, or
+skewed its clock.
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `per`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -14,22 +27,21 @@ import msgspec
 from scenarios.spec.expressions import filtered_source_errors
 from scenarios.spec.parts import SpecTable, empty_text_errors, unknown_value_error
 
-FAULTED: Final = "faulted"  # see `EvidenceRule.gap_process`
+FAULTED: Final = "faulted"  # the value of `EvidenceRule.gap_process` that means the faults instead of one process
 
 
 class RecordSelection(SpecTable, frozen=True, kw_only=True):
     """The keys with which a table selects records: a source, and filters that apply in the order listed here.
 
     Attributes:
-        source: The records to start from, such as `ledger/payd:charged`, optionally with `where` conditions.
-        subject_field: Keep the records in which this field holds a subject of a violation.
-        faulted_process_field: Keep the records in which this field names a process that a fault paused or terminated,
-            or whose clock it skewed.
-        only_cited: Whether to keep only the records that a violation cites.
+        source: The records to start from, such as "ledger/payd:charged" or "ledger:refused where left > 0".
+        subject_field (key `violating`): Keep the records in which this field holds a subject of a violation.
+        faulted_process_field (key `faulted`): Keep the records in which this field names a faulted process.
+        only_cited (key `cited`): Whether to keep only the records that a violation cites.
         when: Keep the records that were written in this period. "before_fault" and "after_fault" are relative to the
             start of the first fault.
         first, last: Keep only this many of the earliest or latest records.
-        per_field: Apply `first` and `last` separately for each value of this field.
+        per_field (key `per`): Apply `first` and `last` separately for each value of this field.
     """
 
     source: str = msgspec.field(default="", name="of")
@@ -46,8 +58,8 @@ class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
     """A `[[drill.evidence]]` table, which selects records that show the root cause.
 
     Attributes:
-        gap_process: Instead of a `source`, select the records just before and after this process's longest silence.
-            With "faulted", select the records just before and after each injected pause or termination.
+        gap_process (key `gap`): Instead of a `source`, select the records just before and after this process's longest
+            silence. With "faulted", select the records just before and after each injected pause or termination.
         shows: What the selected records show, for the review after the drill.
     """
 
@@ -63,9 +75,9 @@ class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
 
     Attributes:
         question: What the trainee is asked. It must not reveal the root cause.
-        answer_kind: One of these:
+        answer_kind (key `answer`): One of these:
             - "subject": The first subject of each violation.
-            - "faulted": The processes that a fault paused or terminated, or whose clock it skewed.
+            - "faulted": The faulted processes.
             - "link": The network links that had a fault.
             - "release": The setting change that started the incident, which the trainee sees as a software release.
         rule: With "subject", use only the violations of this rule.
@@ -92,6 +104,7 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
 
 
 def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of one `[[drill.evidence]]` table, each starting with its path, `key`."""
     if bool(rule.source) == bool(rule.gap_process):
         yield f"{key}: expected exactly one of the keys `of` and `gap`"
     if rule.gap_process and rule.gap_process not in (FAULTED, *processes):
@@ -100,6 +113,7 @@ def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) ->
 
 
 def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of `[drill.detail]`. `baseline_variant` runs before the incident starts."""
     yield from empty_text_errors("drill.detail.question", detail.question)
     yield from _selection_errors("drill.detail", detail, processes)
     if detail.source and detail.answer_kind != "subject":

@@ -1,26 +1,23 @@
 """Parses metric expressions, with which an incident spec computes a number from a run's records.
 
-For example, `surplus ledger/payd:charged by order` counts the duplicate charges of all orders. `surplus` is the
-function, `ledger/payd:charged` is a source of records (`scenarios.spec.sources`), and `order` is a record field.
+An expression applies a function to a *source*, which selects records: `ledger/payd:charged` is the `charged` records in
+the ledger of the process `payd`. The table shows each function, with short names such as `charges` in place of sources.
 
-Below, S and T are sources, and F and G are fields. S may have a filter, as in `ledger:refused where left > 0`.
+    count charges                               how many charges there are
+    sum cents charges                           the total of their `cents` field
+    newest cents charges                        the `cents` of the latest charge
+    silence charges                             the seconds since the latest charge
+    share charges of orders                     the number of charges, as a percentage of the number of orders
+    most charges by user                        the highest number of charges that one user has
+    surplus charges by order                    how many charges repeat an earlier charge's order (duplicates)
+    lacking orders by id in charges after 2s    how many orders are 2 s old and still have no charge with their `id`
+    oldest orders by id until charges           the age in seconds of the oldest order that has no charge
+    distinct value reads by key                 for how many keys the processes' latest reads disagree on the `value`
+    stale version reads by key than writes      how many reads have a lower `version` than an earlier write of the key
 
-    count S                         the number of records
-    sum F S                         the sum of F
-    newest F S                      the latest value of F
-    most S by F                     the highest number of records with the same F
-    surplus S by F                  duplicates: the number of records with the same F as an earlier record
-    distinct F S by G               disagreements: the number of G values, such as keys, for which the processes
-                                    last recorded different F values
-    lacking S by F in T after 2s    missing items: the number of F values that have been in S for 2 s but are not in T
-    oldest S by F until T           the longest time, in seconds, that an F value in S has waited to appear in T
-    stale F S by G than T           stale reads: the number of reads in S whose F, such as a version, is lower than
-                                    that of an earlier write in T with the same G
-    silence S                       the seconds since the last record
-    share S of T                    the count of S as a percentage of the count of T
-
-Commas list several fields (`by order,user`), or several sources that together form T. `A - B` subtracts one expression
-from another. If a run is slowed down by some factor, the results of `oldest` and `silence` are divided by that factor.
+The first source may have a filter, as in `ledger:refused where left > 0`. Commas list several fields (`by order,user`),
+or several sources in place of the second one. `A - B` subtracts one expression from another. If a run is slowed down by
+some factor, the results of `oldest` and `silence` are divided by that factor.
 """
 
 from __future__ import annotations
@@ -51,7 +48,7 @@ _FUNCTION_PATTERNS = {
             f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} in {_OTHER_SOURCES_ARGUMENT}(?: after (?P<after>[0-9.]+)s)?"
         ),
         "oldest": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} until {_OTHER_SOURCES_ARGUMENT}",
-        # A record of T counts as earlier if it existed when the request of the record in S was sent.
+        # A write counts as earlier if its record existed when the read's request was sent.
         "stale": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}(?: by {_GROUP_BY_ARGUMENT})? than {_OTHER_SOURCES_ARGUMENT}",
         "silence": _SOURCE_ARGUMENT,
         "share": f"{_SOURCE_ARGUMENT} of {_OTHER_SOURCES_ARGUMENT}",
@@ -75,14 +72,15 @@ class FilteredSource(msgspec.Struct, frozen=True):
 
 
 class Term(msgspec.Struct, frozen=True):
-    """One operand of a metric expression: a function with its arguments, such as `lacking S by F in T after 2s`.
+    """One operand of an expression: a function with its arguments, such as `lacking orders by id in charges after 2s`.
 
     Attributes:
-        function: The function's name, such as "lacking".
-        source: The main record source, S.
-        field: The record field whose values the function reads, as in `sum F S`; "" if it reads none.
-        other_sources: The sources that form T.
-        after_s: The waiting time of `lacking`.
+        function: The function's name ("lacking").
+        source: The first source (`orders`).
+        field: The field whose values the function reads, such as `cents` in `sum cents charges`; "" if it reads none.
+        group_by: The fields after `by` (`id`).
+        other_sources: The sources that the first one is compared with (`charges`).
+        after_s: The waiting time of `lacking` (2).
     """
 
     function: str

@@ -201,7 +201,7 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
             f"{key}: faults cannot be injected on any link in {fault.target!r}; "
             "add a [[link]] table, or name servers of the same built-in cluster"
         )
-    elif fault.do == "loss" and any(one.pairs & crossing for one in proxies if one.dst not in known.processes):
+    elif fault.do == "loss" and any(one.links & crossing for one in proxies if one.dst not in known.processes):
         yield f"{key}: loss is not supported on a TCP connection to a server; use 'partition', 'latency' or 'reset'"
 
 

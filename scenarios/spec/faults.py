@@ -16,6 +16,9 @@ Each fault has exactly one trigger, which is one of these:
 
 A target can also be part of a backend, which is a service that the incident depends on. The backend `kv` consists of
 the servers `kv1`, `kv2` and so on, and the role `kv.leader` means the server that is the leader when the fault starts.
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `type`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -46,26 +49,28 @@ FaultType = Literal[
 LINK_FAULTS: tuple[FaultType, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
 RESPONSE_FAULTS: tuple[FaultType, ...] = ("drop_response", "hold_response")
 FAILPOINT_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term", "delay")
+ANY_VALUE = ""  # stands for every request in `Fault.where_values`
 
 
 class Fault(SpecTable, frozen=True, kw_only=True):
     """One `[[fault]]` table.
 
     Attributes:
-        do: The fault type.
+        do (key `type`): The fault type.
         target: A process, a server or a role. A network fault targets links instead: "A > B" is the traffic from A to
             B, and "A B | C D" is all traffic between the two sides.
-        on: The trace event or failpoint that triggers the fault.
+        on (key `trigger`): The trace event or failpoint that triggers the fault.
         at_ms: The start time, counted from the start of the workload. At 0, the fault is injected before the workload.
         after_ms: The delay between a trace event and the fault.
         duration_ms: How long the fault lasts, or how long a `delay` or `hold_response` fault delays each operation.
             Without it, a killed process stays down and a partition stays in place.
         nth: Which occurrence of the trigger starts the fault, counted across restarts.
-        block_earlier_hits: Makes the hits before the `nth` wait at the failpoint: all if true, or the last N. For
-            example, with `nth = 10`, a worker is paused while ten of its tasks are just about to charge a customer.
+        block_earlier_hits (key `hold`): If true, the tasks that make the hits before the `nth` wait at the failpoint
+            until the fault is injected, so that it affects them all. A number, such as 3, makes only the last 3 of
+            those tasks wait.
         where: Restricts the fault to requests or hits with certain values in one field, as in `{ order = ["o7"] }`.
         method: Restricts a fault that drops or holds responses to one RPC method.
-        times_per_value: How many times the fault applies to each value that `where` lists.
+        times_per_value (key `hits`): How many times the fault applies to each value that `where` lists.
         in_turn: Whether each occurrence of the trigger affects the next of several numbered processes. With the target
             `w`, the first occurrence affects `w1`, the second `w2`, and so on.
         delay_ms, jitter_ms: The latency that a `slow` fault adds, and its random variation.
@@ -93,6 +98,11 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     skew_ms: float = 0.0
     when: str = ""
     reason: str = msgspec.field(default="", name="why")
+
+    @property
+    def where_values(self) -> tuple[str, ...]:
+        """The values that `where` lists, such as ("o1", "o2"), or `(ANY_VALUE,)` if the fault is unrestricted."""
+        return next(iter(self.where.values()), (ANY_VALUE,))
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:

@@ -51,7 +51,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ActiveNetworkFault(msgspec.Struct, frozen=True):
-    """One network fault that is in effect, on all the links in `pairs`.
+    """One network fault that is in effect, on all of its `links`.
 
     Attributes:
         fault_index: The fault's index in the run (`FaultStep.index`).
@@ -62,7 +62,7 @@ class ActiveNetworkFault(msgspec.Struct, frozen=True):
 
     fault_index: int
     fault_type: str
-    pairs: frozenset[DirectedLink]
+    links: frozenset[DirectedLink]
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
     percent: float = 0.0
@@ -76,12 +76,12 @@ def rules_by_link(
 
     `reset_counts` holds the number of `reset` faults on each link so far, including those that have ended.
     """
-    rules = {pair: LinkRule(LinkFault(*pair), resets=count) for pair, count in reset_counts.items()}
+    rules = {link: LinkRule(LinkFault(*link), resets=count) for link, count in reset_counts.items()}
     for active in sorted(active_faults, key=lambda active: active.fault_index):
-        for pair in active.pairs:
-            rule = rules.get(pair) or LinkRule(LinkFault(*pair))
-            rules[pair] = LinkRule(
-                impairment=compose_links(rule.impairment, _impairment_on_link(active, pair)),
+        for link in active.links:
+            rule = rules.get(link) or LinkRule(LinkFault(*link))
+            rules[link] = LinkRule(
+                impairment=compose_links(rule.impairment, _impairment_on_link(active, link)),
                 response_faults=(*rule.response_faults, *([active.response_fault] if active.response_fault else [])),
                 rejects_connections=rule.rejects_connections or active.fault_type == "reset",
                 resets=rule.resets,
@@ -89,10 +89,10 @@ def rules_by_link(
     return rules
 
 
-def _impairment_on_link(fault: ActiveNetworkFault, pair: DirectedLink) -> LinkFault:
+def _impairment_on_link(fault: ActiveNetworkFault, link: DirectedLink) -> LinkFault:
     """Return the partition, loss and latency that one fault causes on one link."""
     return LinkFault(
-        *pair,
+        *link,
         cut=fault.fault_type == "cut",
         loss=fault.percent / 100,
         delay_us=round(fault.delay_ms * 1_000),

@@ -66,7 +66,7 @@ class ProxyRoute(msgspec.Struct, frozen=True):
         return (self.src,)
 
     @property
-    def pairs(self) -> frozenset[DirectedLink]:
+    def links(self) -> frozenset[DirectedLink]:
         """The links that this proxy controls, in both directions."""
         return frozenset(pair for caller in self.callers for pair in ((caller, self.dst), (self.dst, caller)))
 
@@ -142,6 +142,6 @@ def faultable_pairs(
 ) -> Iterator[DirectedLink]:
     """Yield every link that supports faults: those with a proxy, and those within a built-in backend."""
     for proxy in plan_proxies(links, servers_by_backend):
-        yield from proxy.pairs
+        yield from proxy.links
     for backend in builtin_clusters:
         yield from ((a, b) for a in servers_by_backend[backend] for b in servers_by_backend[backend] if a != b)

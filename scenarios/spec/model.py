@@ -3,6 +3,9 @@
 A spec describes how to reproduce one failure: the processes to start, the faults to inject, and the settings that make
 the difference. For example, the setting `fencing` may be "off" in the incident's broken variant, which fails, and "on"
 in its fixed variant, which does not. The two variants differ only in their settings.
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `live`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -29,16 +32,18 @@ BUILTIN_CLUSTER_KINDS = tuple(BUILTIN_CLUSTERS)
 
 
 class ScenarioInfo(SpecTable, frozen=True):
-    """The `[scenario]` table.
+    """The `[scenario]` table: the incident's metadata.
 
     Attributes:
-        number: The incident's number in the list of built-in incidents; 0 for any other incident.
+        number (key `n`): The incident's number in the list of built-in incidents; 0 for any other incident.
         title: A one-line description. It defaults to the slug.
         family: The group of incidents on the same topic, under which the incident is listed.
         mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
         duration_s: The time limit; the run ends then even if its clients have not finished.
-        must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
-        original_time_scale: How much slower the original failure was: 30 if its 30 s lease lasts 1 s in a run.
+        must_run_alone (key `run_alone`): Whether the incident is too timing-sensitive to run concurrently with another
+            run.
+        original_time_scale (key `exact_scale`): How much slower the original failure was: 30 if its 30 s lease lasts 1
+            s in a run.
         typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
         core_share: The fraction of a CPU core that each process needs. If the machine has less, the run is slowed down.
     """
@@ -60,8 +65,11 @@ class OriginalReport(SpecTable, frozen=True):
     """The `[report]` table: the written account of the failure on which the incident is based.
 
     Attributes:
-        system, goal: The system in which the failure occurred, and its purpose.
-        failure, impact: What happened, and the consequences.
+        title (key `issue`): The failure in one line.
+        system (key `situation`): The system in which the failure occurred.
+        goal (key `task`): The purpose of that system.
+        failure (key `action`): What happened.
+        impact (key `result`): The consequences.
         patterns: The design flaws that cause the failure.
         fixes: The recommended fixes.
         references: Related incidents and reading.
@@ -82,14 +90,14 @@ class SettingSpec(SpecTable, frozen=True):
 
     Attributes:
         values: The allowed values. By default, these are the broken and the fixed value.
-        is_live: Whether it can be changed during a run, with the command `set NAME VALUE`.
+        is_live (key `live`): Whether it can be changed during a run, with the command `set NAME VALUE`.
         live_caveat: The damage that remains after a live change to the fixed value, such as "old locks never expire".
         patterns: The design flaws in `OriginalReport.patterns` that the broken value reproduces.
         fixes: The fixes in `OriginalReport.fixes` that the fixed value implements.
         configures_failure: Whether it controls the injected failure, such as the length of a pause, and not the
             service. An on-call drill does not offer such a setting.
         unsupported: Known but unsupported values, each with the reason.
-        renamed_values: Maps the old name of a value, which is still accepted, to its current name.
+        renamed_values (key `formerly`): Maps the old name of a value, which is still accepted, to its current name.
     """
 
     name: str
@@ -123,7 +131,7 @@ class VerdictRule(SpecTable, frozen=True):
     """The `[verdict]` table.
 
     Attributes:
-        violation_rule: The name of the rule that the broken variant violates, such as "duplicate_charge".
+        violation_rule (key `rule`): The name of the rule that the broken variant violates, such as "duplicate_charge".
         min_violations: The fewest violations with which a run of the broken variant counts as reproducing the incident.
         max_violations: The most violations that a passing run may have.
     """
@@ -134,7 +142,12 @@ class VerdictRule(SpecTable, frozen=True):
 
 
 class Observable(SpecTable, frozen=True):
-    """An `[[observable]]` table: a hint for the user about what to watch in the dashboard pane `view`."""
+    """An `[[observable]]` table: a hint for the user about what to watch during a run.
+
+    Attributes:
+        view: The name of the standard dashboard pane to watch.
+        description (key `what`): What to look for there.
+    """
 
     view: Literal["topology", "raft", "phi", "gossip", "ledger", "metrics", "events"]
     description: str = msgspec.field(name="what")
@@ -142,6 +155,8 @@ class Observable(SpecTable, frozen=True):
 
 class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     """A complete incident spec. Each field is one TOML table or array of tables.
+
+    An array's key is singular: `[[process]]`, `[[setting]]`, `[[fault]]` and so on.
 
     Attributes:
         matrix: The two settings whose values `faultline matrix` combines.

@@ -13,6 +13,9 @@ one row per order, and a column that counts the order's charges and turns red at
     bad = "> 1"
 
 Colors are only visual hints, and never affect the run's verdict.
+
+Where a spec writes an attribute under another key, its description gives that key, as in "(key `rows`)". A field's
+`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
 """
 
 from __future__ import annotations
@@ -28,9 +31,11 @@ class ColumnStage(_ViewTable, frozen=True):
     """One stage of a row's progress, such as "asking" or "waiting". A column with stages shows each row's latest one.
 
     Attributes:
-        source, where, row_field: Select the records that put a row into this stage, as in `Column`.
+        source, where: Select the records that put a row into this stage, as in `Column`.
+        row_field (key `row`): The field that identifies the row, if it differs from `View.row_field`.
         text: The text to show, with `{field}` placeholders. An empty text clears the cell.
-        tested_text: What the column's `bad` and `good` tests apply to, if not `text`. It may have placeholders too.
+        tested_text (key `value`): A hidden value, such as "{status}", that the column's `bad` and `good` tests use
+            instead of `text`.
     """
 
     source: str = msgspec.field(name="of")
@@ -45,7 +50,7 @@ class Column(_ViewTable, frozen=True):
 
     Attributes:
         source: The records to summarize.
-        stages: Instead of `source`, the stages that the column can show.
+        stages (key `stage`): Instead of `source`, the stages that the column can show.
         show: How a row's records become one value:
             - "count": The number of records.
             - "FIELD" or "newest FIELD": The latest value of the field.
@@ -54,11 +59,11 @@ class Column(_ViewTable, frozen=True):
             - "each FIELD": The first letter of each of its values.
             - "repeats FIELD ...": The number of records that equal an earlier one in these fields.
         where: Use only records that have these field values.
-        row_field: The field that identifies the row, if it differs from `View.row_field`.
+        row_field (key `row`): The field that identifies the row, if it differs from `View.row_field`.
         until: Sources whose records clear a cell. For example, a `lock.released` record clears the lock's holder.
         bad, good: Tests, such as "> 1", that color a value red or green.
         same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
-        gauge_max: If not 0, a bar is drawn beside the number, and is full at this value.
+        gauge_max (key `gauge`): If not 0, a bar is drawn beside the number, and is full at this value.
         strip: Whether the value is an array to draw as a `Strip`. Only the last column can be one.
     """
 
@@ -68,7 +73,7 @@ class Column(_ViewTable, frozen=True):
     show: str = "count"
     where: dict[str, str] = {}
     row_field: str = msgspec.field(default="", name="row")
-    # A clearing record must be in a file that `source` selects, and must contain the value that the cell shows.
+    # A clearing record must come from the same folder and process as `source`, and contain the value in the cell.
     until: tuple[str, ...] = ()
     bad: str = ""
     good: str = ""
@@ -97,8 +102,8 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
     Attributes:
         source: The records to plot, such as `trace/gateway:bucket.level`.
         show: The field to plot, or "count" for the number of records.
-        y_max: The top of the y axis.
-        y_below_zero: How far the y axis extends below zero.
+        y_max (key `full`): The top of the y axis.
+        y_below_zero (key `depth`): How far the y axis extends below zero.
         where: Use only records that have these field values.
         bad: A test such as "> 200". Values that meet it are red.
     """
@@ -116,20 +121,25 @@ class View(_ViewTable, frozen=True):
     """The incident's own dashboard pane. It is a table, unless one of the layout attributes is set.
 
     Attributes:
-        row_field: The record field that identifies a row, such as "order".
-        workload_row_field: The same field in the generated workload. With it, rows appear before their first record.
-        counters: Single values below the table. Each is computed like a column, but over all rows.
-        curves: Charts below the table.
+        row_field (key `rows`): The record field that identifies a row, such as "order".
+        workload_row_field (key `workload`): The same field in the generated workload. With it, rows appear before their
+            first record.
+        columns (key `column`): The columns of the table.
+        counters (key `counter`): Single values below the table. Each is computed like a column, but over all rows.
+        curves (key `curve`): Charts below the table.
         note: A legend, shown at the bottom if there is room.
-        rule_labels: Display names for the rules that a run can violate, such as `old_maps = "seconds with stale maps"`.
+        rule_labels (key `rules`): Display names for the rules that a run can violate, such as `old_maps = "seconds with
+            stale maps"`.
 
     Layout attributes:
         racks: The servers of each rack. Each row is drawn as a server, with the first column as its state.
         ring: The servers in ring order. Each row is drawn as a server; its first column says why the server is out of
             the ring, and its second counts the data that it received.
-        as_glyph_grid: Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
-        as_boxes: Draw each row as one large box, filled according to its first column. Suits a few dozen rows.
-        diff_column: The title of a column whose values are drawn as documents, with their differences highlighted.
+        as_glyph_grid (key `tiles`): Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
+        as_boxes (key `cells`): Draw each row as one large box, filled according to its first column. Suits a few dozen
+            rows.
+        diff_column (key `texts`): The title of a column whose values are drawn as documents, with their differences
+            highlighted.
     """
 
     title: str = ""
@@ -165,6 +175,7 @@ class VulnerableWindow(_ViewTable, frozen=True):
     Attributes:
         opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
         closes: The source of the record that ends it.
+        description (key `what`): The period in a few words.
     """
 
     process: str

@@ -1,4 +1,8 @@
-"""Decides which records a dashboard column uses, and what text they produce (`scenarios.spec.view`).
+"""Decides which of a run's records a dashboard column uses, and what text they produce.
+
+A *selector* picks records by their source and by field values (`where`). A column such as "charges" is its own
+selector: it counts the `ledger/payd:charged` records. A column such as "state" has several *stages* instead, each of
+which is a selector with a text to show: one record makes the cell read "waiting", and a later one "holds the lock".
 
 A `file` parameter is the path of a record file within the run directory, such as `ledger/payd.jsonl`.
 """
@@ -23,7 +27,7 @@ def concerns_file(column: Column, file: str) -> bool:
 
 
 def selectors_of(column: Column) -> tuple[RecordSelector, ...]:
-    """Return a column's stages, or the column itself if it has none."""
+    """Return a column's selectors: its stages, or else just the column."""
     return column.stages or (column,)
 
 
@@ -38,22 +42,23 @@ def matching_selector(column: Column, file: str, kind: str, record: dict[str, An
 
 
 def retracts_value(column: Column, kind: str) -> bool:
-    """Return whether records of this kind clear a cell of the column (see `Column.until`)."""
+    """Return whether records of this kind clear a cell of the column, as a lock's release clears its holder."""
     return any(parse_source(text).kind == kind for text in column.until)
 
 
 def stage_text(stage: ColumnStage, record: dict[str, Any]) -> str:
-    """Return the stage's text with the record's fields filled in."""
-    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(record_field(record, name[1])), stage.text)
+    """Return the text that the cell shows when `record` puts its row into this stage."""
+    return _fill_placeholders(stage.text, record)
 
 
 def stage_value(stage: ColumnStage, record: dict[str, Any]) -> str | None:
-    """Return the stage's `tested_text` with the record's fields filled in, or None if it has none."""
-    return (
-        _FIELD_PLACEHOLDER.sub(lambda name: format_value(record_field(record, name[1])), stage.tested_text)
-        if stage.tested_text
-        else None
-    )
+    """Return the hidden value, such as a status code, that decides the cell's color. None if its text decides."""
+    return _fill_placeholders(stage.tested_text, record) if stage.tested_text else None
+
+
+def _fill_placeholders(template: str, record: dict[str, Any]) -> str:
+    """Replace each `{field}` with the value of that field in the record."""
+    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(record_field(record, name[1])), template)
 
 
 def meets_conditions(selector: RecordSelector | Curve, record: dict[str, Any]) -> bool:
@@ -68,7 +73,7 @@ def meets_conditions(selector: RecordSelector | Curve, record: dict[str, Any]) -
 
 
 def parse_show(column: Column) -> tuple[str, str]:
-    """Split a column's `show` into (function, fields): "sum cents" gives ("sum", "cents")."""
+    """Split a column's `show` key into an aggregate function and its fields: "sum cents" gives ("sum", "cents")."""
     # A bare field name means "newest", and "count" has no field.
     verb, _, name = column.show.partition(" ")
     return (verb, name) if name or verb == "count" else ("newest", verb)

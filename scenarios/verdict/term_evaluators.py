@@ -1,9 +1,12 @@
 """Implements the functions of metric expressions (`scenarios.spec.expressions`), one record at a time.
 
-A `Term` is one function with its arguments. This one counts the orders that were placed but not charged:
+A `Term` is one function with its arguments. A *source* selects records by folder, process and kind. For example,
 
-    lacking   ledger/shop:placed   by order   in ledger/payd:charged
-    function  main source          group      other source
+    lacking ledger/shop:placed by order in ledger/payd:charged
+
+counts the orders that were placed but not charged. Its function is `lacking`, and its *main source* is the `placed`
+records in the shop's ledger. It groups them by their `order` field, and looks for each group in the *other source*, the
+payment service's `charged` records.
 """
 
 from __future__ import annotations
@@ -38,13 +41,13 @@ def wrap_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord
     )
 
 
-def matches_source(conditioned: FilteredSource, record: SourceRecord) -> bool:
+def matches_source(filtered: FilteredSource, record: SourceRecord) -> bool:
     """Return whether a record belongs to a source and meets its conditions."""
-    source = conditioned.source
+    source = filtered.source
     if (source.folder, source.kind) != (record.folder, record.kind) or source.process not in ("", record.process):
         return False
     return all(
-        evaluate_test(condition.test, record_field(record.line, condition.field)) for condition in conditioned.where
+        evaluate_test(condition.test, record_field(record.line, condition.field)) for condition in filtered.where
     )
 
 
@@ -165,21 +168,21 @@ class _OutstandingKeys(TermEvaluator):
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
-        self.since: dict[str, int] = {}
-        self.followed: set[str] = set()
+        self.outstanding_since_ns: dict[str, int] = {}
+        self.completed: set[str] = set()
 
     def add_main(self, record: SourceRecord) -> None:
-        if (key := self.group_key(record)) not in self.followed:
-            self.since.setdefault(key, record.at_ns)
+        if (key := self.group_key(record)) not in self.completed:
+            self.outstanding_since_ns.setdefault(key, record.at_ns)
 
     def add_other(self, record: SourceRecord) -> None:
-        self.followed.add(self.group_key(record))
-        self.since.pop(self.group_key(record), None)
+        self.completed.add(self.group_key(record))
+        self.outstanding_since_ns.pop(self.group_key(record), None)
 
     def value(self, now_ns: int) -> Value:
         if self.term.function == "oldest":
-            return (now_ns - min(self.since.values(), default=now_ns)) / NS_PER_S
-        return sum(now_ns - at_ns >= self.term.after_s * NS_PER_S for at_ns in self.since.values())
+            return (now_ns - min(self.outstanding_since_ns.values(), default=now_ns)) / NS_PER_S
+        return sum(now_ns - at_ns >= self.term.after_s * NS_PER_S for at_ns in self.outstanding_since_ns.values())
 
 
 class _StaleReads(TermEvaluator):

@@ -4,8 +4,8 @@ Runs as the processes `s1` to `s10` in the hll-bad-merge incident, in which merg
 gives a wrong user count.
 
 A sketch of precision p has 2^p registers. Each user is hashed to one register, which keeps the highest rank seen: the
-position of the lowest set bit in the rest of the hash. The RPC method `count` adds users, and `give` returns the sketch
-to the merge job.
+position of the lowest set bit in the rest of the hash. Clients send the shard their users, and the merge job fetches
+its sketch.
 
 Broken variant: each shard has its own hash seed, and two shards use a lower precision. Fixed variant: all shards share
 one seed and one precision.
@@ -13,7 +13,8 @@ one seed and one precision.
 Process args:
     number: The shard number, 1 to 10.
     precision: "14" for all shards, or "mixed", in which the first two shards use 13.
-    seed: The hash seed: "per_shard" or "common". With "redis", the shard counts in Redis with PFADD instead.
+    seed: Which hash function to use: a local one with a "per_shard" or a "common" seed, or that of "redis", in which
+        case the sketch is also stored in Redis (PFADD).
     look_ms: The interval between trace events that describe the sketch.
 """
 
@@ -52,7 +53,7 @@ async def main(process: Process) -> None:
     add_to_redis = await _connect_redis_counter(process) if args["seed"] == "redis" else None
     exported = asyncio.Event()  # once set, the merger traces this sketch instead
 
-    async def count(request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def add_users(request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         if add_to_redis is not None:
             await add_to_redis(request["users"])
         else:
@@ -60,7 +61,7 @@ async def main(process: Process) -> None:
                 sketch.add(user)
         return OK, {"counted": len(request["users"])}
 
-    async def export(_request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def get_sketch(_request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         exported.set()
         trace_sketch(process, f"shard {number}", sketch)
         return OK, {"sketch": sketch.to_bytes()}
@@ -71,7 +72,7 @@ async def main(process: Process) -> None:
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_periodically())
-    await serve(process.socket_path(process.name), {"count": count, "give": export}, process.tasks)
+    await serve(process.socket_path(process.name), {"count": add_users, "give": get_sketch}, process.tasks)
     await process.serve_forever()
 
 

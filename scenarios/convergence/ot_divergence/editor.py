@@ -1,4 +1,4 @@
-"""A user at an editor, who types at a steady pace and saves the local text once all editors have finished.
+"""A text editor with a simulated user, who types at a steady pace and saves once all users have finished.
 
 Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
 diverge under concurrent edits.
@@ -12,18 +12,19 @@ that is, their positions are shifted to account for unacknowledged local edits.
 After a crash and restart, the user types only the words that are missing from the document.
 
 Process args:
-    workload: The draft and every editor's keystrokes.
+    workload: The draft and every user's keystrokes.
     begins_ms, every_ms: The time of the first word and the interval between words.
     saves_after: The editor that saves before this one, or "".
 
 Settings:
     topology: Whether operations go through the document server ("server") or directly to the other editors ("p2p").
-    edits: Where the editors type: at opposite ends ("both_ends"), at the start ("one_place"), or around the same word
+    edits: Where the users type: at opposite ends ("both_ends"), at the start ("one_place"), or around the same word
         ("one_word"). Carol takes part only with "one_word".
 
 Settings that apply only with `topology=server`:
-    client_buffer: "on" transforms remote operations (the fix).
-    transform: The order of two inserts at the same position: the server's order ("tp1"), or local first ("naive").
+    client_buffer: "on" turns transformation on (the fix).
+    transform: The tie-break between two inserts at the same position. "naive" puts the local one first. "tp1" uses the
+        server's order, so that all editors get the same text (transformation property 1).
     wait_ack: "on" shows a local edit only after the server has acknowledged it.
 """
 
@@ -120,15 +121,15 @@ class Typist:
                 continue
             await asyncio.sleep(due_s - self._clock())
             due_s += args["every_ms"] / 1_000
-            self.type_keystroke(keystroke)
+            self._queue_keystroke(keystroke)
         await self._all_applied.wait()
 
     def type_manual_text(self, text: str) -> None:
-        """Type words that the person running the incident entered at the keyboard."""
+        """Type extra words, which the person running the incident entered with the `type` command."""
         for word in text.split():
-            self.type_keystroke(Keystroke("insert", word))
+            self._queue_keystroke(Keystroke("insert", word))
 
-    def type_keystroke(self, keystroke: Keystroke) -> None:
+    def _queue_keystroke(self, keystroke: Keystroke) -> None:
         """Record a keystroke in the history and queue it."""
         index = self._process.history.invoke("type", {"do": keystroke.action, "word": keystroke.word})
         self._queued.append(_PendingKeystroke(index, keystroke, self._clock()))

@@ -7,8 +7,8 @@ This process does not deduplicate, so a repeated request is sent again. Broken v
 scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can
 register its token first and then list the sent batches, without racing the old leader.
 
-Each job is due in a numbered slot, a one-second period (see `scheduler.py`). A ledger record is durable before it is
-acknowledged or listed as sent.
+Time is divided into numbered one-second *slots*. A scheduler runs each job in its slot, and sends the job's email as
+several batches. The mailer writes each batch durably to its ledger before it acknowledges or lists the batch.
 
 Settings: `fencing`, read on every request.
 """
@@ -62,8 +62,8 @@ class Mailer:
         return OK, {"mono_ns": self._start_ns}
 
     async def register_token(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Register a fencing token, so that lower tokens are rejected from now on. With fencing off, only record it."""
-        higher_token = self._check_token(args["token"])
+        """Register a fencing token, so that lower tokens are rejected from now on. With fencing off, only log it."""
+        higher_token = self._register_unless_stale(args["token"])
         if higher_token is not None:
             return STALE, {"seen": higher_token}
         await self._ledger.append("fenced", token=args["token"], caller=args["caller"])
@@ -76,7 +76,7 @@ class Mailer:
     async def send_batch(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Send one batch to recipients `first` to `last`. With fencing on, respond with 412 if the token is stale."""
         fields = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
-        higher_token = self._check_token(args["token"])
+        higher_token = self._register_unless_stale(args["token"])
         if higher_token is not None:
             await self._ledger.append("rejected", **fields, seen=higher_token)
             return STALE, {"seen": higher_token}
@@ -84,7 +84,7 @@ class Mailer:
         self._sent.setdefault(f"{args['job']}@{args['slot']}", []).append(args["batch"])
         return OK, {}
 
-    def _check_token(self, token: int) -> int | None:
+    def _register_unless_stale(self, token: int) -> int | None:
         """Register a token and return None, or return the higher token that makes it stale.
 
         With fencing off, accept any token without registering it.

@@ -1,11 +1,13 @@
-"""The flight compensator: it refunds the payment, then cancels the ticket.
+"""The compensator, which undoes a booked flight: it refunds the payment, then cancels the ticket.
 
 Runs as the process `comp` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-This process is stateless, so it does not deduplicate requests. Broken variant (choreography): it subscribes to room
-rejections and ignores them while the `compensation` setting is off. Fixed variant: the orchestrator calls it until the
-compensation is confirmed.
+Broken variant (choreography): the hotel publishes a room-rejected event when it has no room. This process receives the
+event, but ignores it while the `compensation` setting is off. Fixed variant: the saga orchestrator (`sagad.py`) calls
+this process until the compensation is confirmed.
+
+This process is stateless. Retries are safe because the refund and the cancellation are both idempotent.
 """
 
 from __future__ import annotations
@@ -27,11 +29,11 @@ async def main(process: Process) -> None:
 
 
 class Compensator:
-    """The compensator's RPC handler and its subscriber for room rejections."""
+    """The compensator's RPC handler and its subscriber to the hotel's room-rejected events."""
 
-    def __init__(self, process: Process, payd: RpcClient, airline: RpcClient) -> None:
+    def __init__(self, process: Process, payments: RpcClient, airline: RpcClient) -> None:
         self._process = process
-        self._payd = payd
+        self._payments = payments
         self._airline = airline
 
     async def on_room_rejected(self, booking: dict[str, Any]) -> None:
@@ -42,7 +44,7 @@ class Compensator:
 
     async def undo(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Refund the payment and cancel the ticket, with a failpoint between the two."""
-        await messaging.call_payd(self._process, self._payd, "refund", booking)
+        await messaging.call_payd(self._process, self._payments, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
         await self._airline.call_until_answered("cancel", **booking)
         return OK, {}

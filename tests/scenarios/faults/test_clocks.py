@@ -25,16 +25,16 @@ def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path:
     clocks.begin(ahead, ("w1",))
     assert not log.has_started(ahead)
     clocks.begin(behind, ("w1",))
-    clocks.on_skew_applied("w1", 2_000)
+    clocks.on_offset_applied("w1", 2_000)
     assert (log.has_started(ahead), log.has_started(behind)) == (True, False)
-    clocks.on_skew_applied("w1", 1_500)
+    clocks.on_offset_applied("w1", 1_500)
     assert log.has_started(behind)
     ((after_ms, end),) = later
     assert after_ms == 1_000
     end()
-    clocks.on_skew_applied("w1", 2_000)
+    clocks.on_offset_applied("w1", 2_000)
     assert told == [("w1", 2_000), ("w1", 1_500), ("w1", 2_000)]
-    clocks.resend_skew("w1")  # after a restart
+    clocks.resend_offset("w1")  # after a restart
     assert told[-1] == ("w1", 2_000)
     assert '"phase":"ended"' in (tmp_path / "faults.jsonl").read_text()
 
@@ -60,7 +60,7 @@ def test_manual_skew_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
         )
 
     assert clocks.execute(Skew(targets=("w1",), skew_us=-500_000), adopt, {"w1"}) == "skew w1 -500ms"
-    clocks.on_skew_applied("w1", -500)
+    clocks.on_offset_applied("w1", -500)
     with pytest.raises(UsageError, match="cannot skew db1"):
         clocks.execute(Skew(targets=("db1",), skew_us=1), adopt, {"w1"})
     assert clocks.heal(("w2",)) == ""

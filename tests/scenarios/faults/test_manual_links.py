@@ -26,7 +26,7 @@ RUN = incident_dialect(("w1", "w2", "payd", "redis"), {})
 class Edge:
     def __init__(self, name: str, *ends: str) -> None:
         self.name = name
-        self.pairs = frozenset({(ends[0], ends[1]), (ends[1], ends[0])})
+        self.links = frozenset({(ends[0], ends[1]), (ends[1], ends[0])})
         self.rules: dict[DirectedLink, LinkRule] = {}
         self.version = 0
 
@@ -42,7 +42,7 @@ class Run:
         self.calls, self.bytes = Edge("x1", "w1", "payd"), Edge("x2", "w1", "redis")
         self.injectors = LinkFaults(FaultLog(LineFile(root / "faults.jsonl")), (self.calls, self.bytes), self._later)
         self.hand = ManualLinkFaults(
-            self.injectors, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")})
+            self.injectors, self._adopt, lambda word: (word,), self.bytes.links, frozenset({("w1", "payd")})
         )
         self.later: list[Callable[[], None]] = []
 
@@ -114,7 +114,7 @@ def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     run.hand.execute(parse("cut payd > w1", RUN))
     run.calls.rules = {}
     run.injectors.resend_rules("x1")
-    assert run.calls.rules.keys() == run.calls.pairs
+    assert run.calls.rules.keys() == run.calls.links
     run.injectors.on_rules_applied("x1", run.calls.version, 1)
     assert run.told == [("landed", "cut", "w1 > payd"), ("landed", "cut", "payd > w1")]
 

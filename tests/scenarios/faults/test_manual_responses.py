@@ -25,7 +25,7 @@ RUN = incident_dialect(LINK, {})
 
 class Proxy:
     name = "x1"
-    pairs = frozenset({LINK, LINK[::-1]})
+    links = frozenset({LINK, LINK[::-1]})
 
     def __init__(self) -> None:
         self.rules: dict[DirectedLink, LinkRule] = {}

@@ -57,7 +57,7 @@ class FakeInjector:
     """A fake edge between w1 and redis that records its rules, and sets an event when they are cleared."""
 
     name = "x1"
-    pairs = frozenset({("w1", "redis"), ("redis", "w1")})
+    links = frozenset({("w1", "redis"), ("redis", "w1")})
 
     def __init__(self) -> None:
         self.applied_rules: list[tuple[int, dict[DirectedLink, LinkRule]]] = []
@@ -279,7 +279,7 @@ async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) 
     timeline.on_trace_event("lock.acquired", "w2")
     assert phases(tmp_path) == []
     [(version, rules)] = injector.applied_rules
-    assert set(rules) == injector.pairs
+    assert set(rules) == injector.links
     assert all(rule.impairment.cut for rule in rules.values())
     timeline.on_rules_applied("x1", version)
     assert phases(tmp_path) == [(0, "landed")]

@@ -122,4 +122,4 @@ def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
     assert found.proxied_urls("kv1", peers) == found.proxied_urls("kv2", peers) == {"kv": behind}
     assert found.proxied_urls("w1", urls) == urls
     (one, _) = found.injectors(lambda name, order: None)
-    assert one.pairs == found.stream_links == {("kv1", "kv2"), ("kv2", "kv1")}
+    assert one.links == found.stream_links == {("kv1", "kv2"), ("kv2", "kv1")}

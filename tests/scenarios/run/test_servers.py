@@ -44,7 +44,7 @@ def test_group_servers_are_numbered_and_selectors_resolve(tmp_path: Path) -> Non
         with pytest.raises(UsageError, match=r"zz\.leader: this run does not manage a backend named 'zz'"):
             servers.resolve_target("zz.leader")
         (injector,) = servers.injectors
-        assert injector.pairs == {(a, b) for a in servers.names for b in servers.names if a != b}
+        assert injector.links == {(a, b) for a in servers.names for b in servers.names if a != b}
 
 
 def test_timers_follow_settings_and_scale(tmp_path: Path) -> None:

@@ -95,8 +95,8 @@ def test_each_server_of_a_group_gets_a_proxy() -> None:
 def test_each_members_proxy_covers_its_links_to_all_peers() -> None:
     one, two, _ = plan_peer_proxies("kv", GROUPS["kv"])
     assert (one.name, one.src, one.dst, one.callers) == ("x-kv1", "kv", "kv1", ("kv2", "kv3"))
-    assert one.pairs == {("kv1", "kv2"), ("kv2", "kv1"), ("kv1", "kv3"), ("kv3", "kv1")}
-    assert one.pairs & two.pairs == {("kv1", "kv2"), ("kv2", "kv1")}  # each may call the other
+    assert one.links == {("kv1", "kv2"), ("kv2", "kv1"), ("kv1", "kv3"), ("kv3", "kv1")}
+    assert one.links & two.links == {("kv1", "kv2"), ("kv2", "kv1")}  # each may call the other
 
 
 def test_link_to_one_server_gets_one_proxy() -> None:
