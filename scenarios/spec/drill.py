@@ -248,4 +248,4 @@ def _impact_errors(impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[s
     if impact.expression:
         yield from expression_errors("drill.impact.is", impact.expression, processes)
     if sum(map(bool, (impact.rule or impact.distinct, impact.oracle_metric, impact.expression))) > 1:
-        yield "drill.impact: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `is`"
+        yield "drill.impact: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `expression`"

@@ -93,7 +93,8 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
     if not selection.source:
         for option in msgspec.structs.fields(RecordSelection):
             if getattr(selection, option.name) != option.default:
-                yield f"{key}.{option.encode_name}: applies only to the records of `of`; add `of` or remove this key"
+                path = f"{key}.{option.encode_name}"
+                yield f"{path}: applies only to the records of `source`; add `source` or remove this key"
         return
     yield from filtered_source_errors(f"{key}.of", selection.source, processes)
     for name, count in (("first", selection.first), ("last", selection.last)):
@@ -106,7 +107,7 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
 def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of one `[[drill.evidence]]` table, each starting with its path, `key`."""
     if bool(rule.source) == bool(rule.gap_process):
-        yield f"{key}: expected exactly one of the keys `of` and `gap`"
+        yield f"{key}: expected exactly one of the keys `source` and `gap`"
     if rule.gap_process and rule.gap_process not in (FAULTED, *processes):
         yield unknown_value_error(f"{key}.gap", "process", rule.gap_process, (FAULTED, *processes))
     yield from _selection_errors(key, rule, processes)
@@ -117,9 +118,9 @@ def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tupl
     yield from empty_text_errors("drill.detail.question", detail.question)
     yield from _selection_errors("drill.detail", detail, processes)
     if detail.source and detail.answer_kind != "subject":
-        yield "drill.detail.answer: cannot be combined with `of`; remove one of them"
+        yield "drill.detail.answer: cannot be combined with `source`; remove one of them"
     if not detail.source and detail.field != "process":
-        yield "drill.detail.field: applies only to the records of `of`; add `of` or remove this key"
+        yield "drill.detail.field: applies only to the records of `source`; add `source` or remove this key"
     if detail.rule and (detail.source or detail.answer_kind != "subject"):
         yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
     if detail.answer_kind == "release" and baseline_variant == "broken":

@@ -95,3 +95,17 @@ def test_malformed_tables_are_reported_by_validation(table):
 
 def test_spec_errors_and_reports_use_the_same_verb_names():
     assert [*map(documented_value, get_args(FaultType))] == [*map(fault_name, get_args(FaultType))]
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        ('shows = "x"', ": expected exactly one of the keys `source` and `gap`"),
+        ('gap = "faulted"\nviolating = "user"', ".violating: applies only to the records of `source`; add `source`"),
+        ('gap = "faulted"\ncited = true', ".cited: applies only to the records of `source`; add `source`"),
+    ],
+)
+def test_evidence_errors_name_the_keys_of_the_manual(keys, expected):
+    with pytest.raises(UsageError) as raised:
+        parse_spec(f"{SPEC}\n[[drill.evidence]]\n{keys}\n", "spec")
+    assert expected in str(raised.value)
