@@ -107,13 +107,13 @@ def _find_observed_indeterminate(
     return found
 
 
-def _find_producers(mutations: Iterable[Operation], values: set[Value], has_appends: bool) -> list[Operation]:
+def _find_producers(mutations: Iterable[Operation], values: set[Value], has_appends: bool) -> set[Operation]:
     """Return the mutations that may have contributed to one of `values`. There are no false negatives."""
     if not has_appends:
-        return [o for o in mutations if o.value in values]
+        return {o for o in mutations if o.value in values}
     # A write may be the start of an observed value, and an append may be any part of it.
-    contents = [to_content(value) for value in values]
-    return [o for o in mutations if any(may_contribute_to(o, content) for content in contents)]
+    contents = {to_content(value) for value in values}
+    return {o for o in mutations if any(may_contribute_to(o, content) for content in contents)}
 
 
 def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[Value, ...]:
@@ -238,7 +238,7 @@ def drop_unobserved(
     removed = {o for o in to_remove if o is not culprit}
     while True:
         values = {observed_value(o) for o in operations if o not in removed and o.f in ("read", "cas")}
-        restored = _find_producers((o for o in removed if o.f != "read"), values, has_appends)
+        restored = _find_producers({o for o in removed if o.f != "read"}, values, has_appends)
         if not restored:
             return [o for o in operations if o not in removed]
-        removed.difference_update(restored)
+        removed -= restored
