@@ -1,11 +1,13 @@
 """Checks the linearizability of a *burst*: a section of a register's history in which many operations overlap.
 
-`cluster.check.register` tracks every way in which a history can be linearized, as a set of configurations. In a burst,
-such as many concurrent compare-and-sets (CAS), there are too many. Finding just one linearization is usually easy, and
-this module does that with a depth-first search that starts from the configurations before the burst.
+Normally, `cluster.check.register` tracks every way to linearize the history. Each way is a *configuration*: the
+register's value, and the operations that have taken effect. In a burst, such as many concurrent compare-and-sets (CAS),
+there are too many. Finding just one linearization is usually easy, so this module searches depth-first, starting from
+the configurations before the burst.
 
-The search linearizes one operation at a time. An operation is *eligible* to be next once every operation that succeeded
-before its invocation is linearized.
+The search linearizes one operation at a time. Operation X is *eligible* to be next once all operations that succeeded
+before X was invoked are linearized. A write that was pending before the burst may instead be *backdated*: inserted just
+before an already linearized write that it overlaps, where it does not affect the current value.
 """
 
 from __future__ import annotations
@@ -19,13 +21,11 @@ from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_
 SEARCH_STEPS_MAX = 4_000  # a search that needs more steps raises `SearchLimitExceeded` and gives no verdict
 NEVER = 1 << 62  # the completion index of an operation that has not succeeded: after every record
 
-# A partial linearization: `(linearized, value, backdatable)`. The fields are those of a `Configuration`, but the masks
-# cover all operations of the burst.
-SearchNode = tuple[int, Value, int]
-
 
 class BurstGraph:
-    """The graph of a burst's partial linearizations, which `search.Search` explores.
+    """The graph of configurations that `Search` explores for one burst.
+
+    Sets of operations are bit masks. The graph assigns its own bit to each operation, and never reuses one.
 
     Args:
         start_configs: The configurations before the burst.
@@ -74,7 +74,7 @@ class BurstGraph:
 
     def is_linearizable(self) -> bool:
         """Return whether the burst has a linearization. Raise `SearchLimitExceeded` after `SEARCH_STEPS_MAX`."""
-        starts = [start for config in self._starts if (start := self._to_search_node(config)) is not None]
+        starts = [start for config in self._starts if (start := self._with_burst_bits(config)) is not None]
         # This test needs no search, and finds most violations.
         if not self._are_observed_values_written(starts):
             return False
@@ -85,9 +85,9 @@ class BurstGraph:
             raise SearchLimitExceeded(f"ordering concurrent operations needs more than {SEARCH_STEPS_MAX} search steps")
         return result
 
-    def apply_forced_operations(self, node: SearchNode) -> SearchNode:
+    def apply_forced_operations(self, config: Configuration) -> Configuration:
         """Linearize every eligible read of the current value. This never rules out a linearization."""
-        linearized, value, backdatable = node
+        value, linearized, backdatable = config
         reads = self._reads.get(value, ())
         while True:
             limit = self._eligibility_limit(linearized)
@@ -96,17 +96,17 @@ class BurstGraph:
                 if invoked_at < limit:
                     linearized |= bit
             if linearized == before:
-                return linearized, value, backdatable & ~linearized
+                return value, linearized, backdatable & ~linearized
 
-    def is_complete(self, node: SearchNode) -> bool:
+    def is_complete(self, config: Configuration) -> bool:
         """Return whether every successful operation is linearized."""
-        return not self._required_mask & ~node[0]
+        return not self._required_mask & ~config[1]
 
-    def _are_observed_values_written(self, start_nodes: list[SearchNode]) -> bool:
+    def _are_observed_values_written(self, start_configs: list[Configuration]) -> bool:
         """Return False if a successful read or CAS needs a value that the register can never hold in this burst."""
-        values = {value for _, value, _ in start_nodes} | {op.value for op in self._ops if op.f != "read"}
+        values = {value for value, _, _ in start_configs} | {op.value for op in self._ops if op.f != "read"}
         already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
-        for linearized, _, _ in start_nodes:
+        for _, linearized, _ in start_configs:
             already_linearized |= linearized
         for op in self._ops:
             seen = op.value if op.f == "read" else op.expect
@@ -114,16 +114,16 @@ class BurstGraph:
                 return False
         return True
 
-    def _to_search_node(self, config: Configuration) -> SearchNode | None:
-        """Convert a configuration to a search node, or return None if it linearized an operation that later failed."""
+    def _with_burst_bits(self, config: Configuration) -> Configuration | None:
+        """Convert a start configuration to this graph's bits. Return None if it linearized an operation that failed."""
         value, linearized, backdatable = config
         if any(op.f != "read" and linearized & op.bit for op in self._excluded_pending):
             return None
-        # A configuration's masks use each operation's `RegisterOp.bit`, whereas this search assigns its own bits.
+        # The masks of a start configuration use each operation's `RegisterOp.bit`.
         new_bits = {op.bit: self._bit[op] for op in self._pending}
         return (
-            sum(bit for old, bit in new_bits.items() if linearized & old),
             value,
+            sum(bit for old, bit in new_bits.items() if linearized & old),
             sum(bit for old, bit in new_bits.items() if backdatable & old),
         )
 
@@ -132,19 +132,19 @@ class BurstGraph:
         # This is the first successful completion whose operation is not linearized yet.
         return next((returned_at for returned_at, bit in self._required_completions if not linearized & bit), NEVER)
 
-    def successors(self, node: SearchNode) -> list[SearchNode]:
-        """Return the successors of a node. The most promising one is last, so the search pops it first."""
-        linearized, value, backdatable = node
+    def successors(self, config: Configuration) -> list[Configuration]:
+        """Return the successors of a configuration. The most promising one is last, so the search pops it first."""
+        value, linearized, backdatable = config
         limit = self._eligibility_limit(linearized)
         wanted = self._values_needed(linearized)
-        ranked: list[tuple[int, int, SearchNode]] = []
+        ranked: list[tuple[int, int, Configuration]] = []
         for number, op in enumerate(self._ops):
             bit = 1 << number
             if linearized & bit or op.f == "read" or self._invoked_at[number] >= limit:
                 continue
             returned_at = self._returned_at[op]
             useful = op.value in wanted
-            after = (linearized | bit, op.value, backdatable & ~bit)
+            after = (op.value, linearized | bit, backdatable & ~bit)
             rank = 4  # lower ranks are tried first
             if op.f == "cas":
                 if op.expect == value:
@@ -160,7 +160,7 @@ class BurstGraph:
                 rank = 3
             ranked.append((rank, returned_at, after))
             if backdatable & bit:
-                ranked.append((5, returned_at, self._backdate_write(node, op, bit)))
+                ranked.append((5, returned_at, self._backdate_write(config, op, bit)))
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
@@ -182,11 +182,11 @@ class BurstGraph:
             changed = bool(useful)
         return wanted
 
-    def _backdate_write(self, node: SearchNode, op: RegisterOp, bit: int) -> SearchNode:
-        """Backdate the write `op`, and the backdatable reads of its value (see `cluster.check.configuration`)."""
-        linearized, value, backdatable = node
+    def _backdate_write(self, config: Configuration, op: RegisterOp, bit: int) -> Configuration:
+        """Backdate the write `op`, and the pending reads of its value that can be backdated with it."""
+        value, linearized, backdatable = config
         backdated = bit | (self._pending_reads_of.get(op.value, 0) & backdatable)
-        return linearized | backdated, value, backdatable & ~backdated
+        return value, linearized | backdated, backdatable & ~backdated
 
 
 def is_burst_linearizable(

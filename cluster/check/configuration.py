@@ -1,11 +1,13 @@
-"""Defines a *configuration*: one way in which a register's history so far can be linearized.
+"""Defines the state of the linearizability checker for one register.
 
-For example, while a write of 2 is pending, the register still holds its old value in one configuration, and 2 in
-another.
+A *configuration* is one way in which the history so far can be linearized: the register's value, and the pending
+operations that have already taken effect. While write(2) is pending on a register that held 1, there are two:
+(1, {}) and (2, {write(2)}). Each pending operation owns one bit, so a set of operations is a bit mask.
 
-To *backdate* a pending operation is to linearize it just before the latest write, which leaves the value unchanged.
-Suppose that write(1), write(2) and a read overlap, and write(2) is linearized first. write(1) can still be backdated:
-it took effect and was overwritten at once. If the read returns 1, it is backdated too, between the two writes.
+To avoid enumerating every order of concurrent writes, the checker decides late whether a write was overwritten. When it
+linearizes a write W, the other pending reads and writes become *backdatable*: they can still be inserted just before W.
+Backdating does not change the register's value, because W comes last. For example, if write(1) and write(2) overlap and
+write(2) is linearized, backdating write(1) gives the order write(1), write(2), and the register still holds 2.
 """
 
 from __future__ import annotations

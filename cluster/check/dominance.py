@@ -1,6 +1,9 @@
-"""Detects redundant configurations (see `cluster.check.configuration`).
+"""Prunes redundant configurations from the linearizability check of a register.
 
-Configuration A *dominates* B if A allows every continuation of the history that B allows, so that B can be dropped.
+A *configuration* is one way to linearize the history so far: the register's value, and the pending operations that have
+already taken effect. Configuration A *dominates* B if A allows every continuation of the history that B allows, which
+makes B redundant.
+
 For example, suppose that both hold the same value, but only B has linearized a write with an unknown outcome. A
 dominates B, because A can still linearize that write, or never do so.
 """
@@ -15,7 +18,7 @@ class DominanceFilter:
     """Rejects each configuration that an earlier one dominates.
 
     Args:
-        remembered_max: The most configurations per register value that later ones are compared with.
+        remembered_max: How many accepted configurations to remember for each register value.
 
     Attributes:
         comparisons: An upper bound on the comparisons made so far.
@@ -31,7 +34,7 @@ class DominanceFilter:
         self.comparisons = 0
 
     def accept(self, config: Configuration) -> bool:
-        """Return False if `config` is dominated. Otherwise remember it and return True."""
+        """Return False if `config` is dominated. Otherwise return True, and remember it if there is room."""
         value, linearized, backdatable = config
         conditions = self._conditions.setdefault(value, [])
         self.comparisons += 1 + len(conditions)

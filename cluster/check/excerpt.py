@@ -23,7 +23,7 @@ import msgspec
 
 from cluster.check.append_content import may_contribute_to, to_content
 from cluster.check.initial_values import infer_initial_values
-from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch, ReachableValues
+from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch, ValueCollectingGraph
 from cluster.check.models import UNOBSERVABLE, Value, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
@@ -165,17 +165,17 @@ class BudgetedChecker:
             return [], []
         self.steps_left -= len(excerpt.operations)
         try:
-            traversal = ReachableValues(excerpt.operations)
+            graph = ValueCollectingGraph(excerpt.operations)
             self._search_linearization(
-                traversal,
+                graph,
                 _candidate_initial_values(excerpt.operations)
                 if excerpt.initial_values is None
                 else excerpt.initial_values,
             )
         except SearchLimitExceeded:
             return [], []
-        return [value for value in traversal.values if value != UNOBSERVABLE], [
-            value for value in traversal.final_values if value != UNOBSERVABLE
+        return [value for value in graph.values if value != UNOBSERVABLE], [
+            value for value in graph.final_values if value != UNOBSERVABLE
         ]
 
     def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[Value]) -> bool | None:

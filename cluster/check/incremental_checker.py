@@ -1,8 +1,9 @@
 """Checks the linearizability of one register, one *record* (an invocation or a completion) at a time.
 
-The checker has two modes. Normally a `ConfigurationTracker` tracks every way in which the records so far can be
-linearized. If there are too many, the checker enters *burst mode*: it buffers the records and searches them for just
-one linearization (see `cluster.check.burst`). It leaves burst mode once the register's value is certain again.
+The checker has two modes. Normally a `ConfigurationTracker` tracks every *configuration*: every way in which the
+records so far can be linearized. If there are too many, the checker enters *burst mode*: it buffers the records and
+searches them for just one linearization (see `cluster.check.burst`). It leaves burst mode once the register can have
+only one value again.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Numbers one key's operations for the depth-first search, and records which of them overlap.
+"""Indexes one key's operations for the linearizability search, and records which of them overlap.
 
-Successful operations are numbered in completion order. A *mutation* is a write, an append or a compare-and-set.
-Mutations with an unknown outcome are *indeterminate*, and are numbered separately: each may take effect at any time
-after its invocation, or never.
+A *mutation* is a write, an append or a compare-and-set (CAS). It is *indeterminate* if its outcome is unknown: it may
+take effect at any time after its invocation, or never.
 """
 
 from __future__ import annotations
@@ -13,10 +12,10 @@ from cluster.check.models import Value, has_append
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import SearchLimitExceeded
 
-# A partial linearization: `(value, first_pending, done_ahead, done_indeterminate)`. It is a plain tuple for speed.
+# A partial linearization, as a plain tuple for speed: `(value, first_unlinearized, done_ahead, done_indeterminate)`.
 # - `value`: the key's value after the operations that are linearized so far.
-# - `first_pending`: the index of the first successful operation that is not linearized yet.
-# - `done_ahead`: bit `i` is set if the successful operation `first_pending + i` is linearized.
+# - `first_unlinearized`: the index of the first successful operation that is not linearized yet.
+# - `done_ahead`: bit `i` is set if the successful operation `first_unlinearized + i` is linearized.
 # - `done_indeterminate`: bit `i` is set if the indeterminate operation `i` is linearized.
 SearchNode = tuple[Value, int, int, int]
 
@@ -29,20 +28,22 @@ class IndexedHistory:
     """One key's operations. The constructor raises `SearchLimitExceeded` if too many overlap.
 
     Attributes:
-        observers: The indexes of the successful reads and compare-and-sets, which each require a particular value.
+        successful: The successful operations, in completion order. The indexes below refer to this list.
+        indeterminate: The indeterminate mutations, in invocation order.
+        observer_indexes: The indexes of the reads and CAS operations, which each require the key to have a given value.
         open_reads: For each successful operation, the indexes of the reads that are in progress when it completes.
         open_mutations: The same for the successful mutations.
-        indeterminate_invoked: For each successful operation, how many indeterminate ones precede its completion.
+        indeterminate_counts: For each successful operation, how many indeterminate ones are invoked before it ends.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self.successful = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.effective_by)
         self.indeterminate = [o for o in operations if o.affects_linearizability and o.effective_by == NEVER]
         self.has_appends = has_append(operations)
-        self.observers = [index for index, o in enumerate(self.successful) if o.f in ("read", "cas")]
+        self.observer_indexes = [index for index, o in enumerate(self.successful) if o.f in ("read", "cas")]
         self.open_reads: list[list[int]] = []
         self.open_mutations: list[list[int]] = []
-        self.indeterminate_invoked: list[int] = []
+        self.indeterminate_counts: list[int] = []
         self._index_overlaps()
 
     def _index_overlaps(self) -> None:
@@ -65,14 +66,14 @@ class IndexedHistory:
             overlap_count += len(in_progress)
             if overlap_count > OVERLAPS_MAX:
                 raise SearchLimitExceeded("too many operations overlap")
-            # These are the operations that can be linearized next while `first_pending` is `index`: an operation takes
-            # effect between its invocation and its completion. A node's size thus depends on the concurrency, not on
-            # the length of the history.
+            # These operations can be linearized next while `first_unlinearized` is `index`: an operation takes effect
+            # between its invocation and its completion. A node's size thus depends on the concurrency, not on the
+            # length of the history.
             self.open_reads.append([n for n in in_progress if successful[n].f == "read"])
             self.open_mutations.append(sorted(n for n in in_progress if successful[n].f != "read"))
-            self.indeterminate_invoked.append(indeterminate_count)
+            self.indeterminate_counts.append(indeterminate_count)
             del in_progress[index]
         # After the last completion, only indeterminate operations can take effect.
         self.open_reads.append([])
         self.open_mutations.append([])
-        self.indeterminate_invoked.append(len(self.indeterminate))
+        self.indeterminate_counts.append(len(self.indeterminate))

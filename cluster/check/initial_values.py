@@ -4,7 +4,8 @@ The user can state the initial value. Otherwise, this module infers *candidates*
 a read returns 7 before any write has completed, the candidates are "absent" and 7.
 
 "Absent" is always a candidate. The others are the values that an operation may have *observed* before the key was first
-overwritten: a read observes its result, and a compare-and-set (CAS) its expected value.
+overwritten: a read observes its result, and a compare-and-set (CAS) its expected value. On a key with appends, a
+prefix of such a value can be a candidate too.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ def normalize_initial_value(value: Value, operations: Sequence[Operation], model
 def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[Value, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
-    Set `is_excerpt` if `operations` are only a part of a longer history.
+    A value that may have come from a failed write is left out, unless `is_excerpt` is set. Set it if `operations` are a
+    part of a longer history, in which an earlier operation may have written the same value.
     """
     has_appends = has_append(operations)
     found: dict[Value, None] = {None: None}
@@ -96,9 +98,10 @@ def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
 
 
 def _values_before_appends(observed: Value, before_position: int, operations: Sequence[Operation]) -> Iterator[Value]:
-    """Yield `observed`, then each shorter value that appends may have extended to it.
+    """Yield `observed`, then each prefix of it that the key may have held before some of the append operations.
 
-    Only the appends that were invoked before `before_position`, an index in the history, are considered.
+    For example, if "abc" is observed and "c" was appended, yield "abc" and "ab". Only append operations that were
+    invoked before `before_position`, an index in the history, are considered.
     """
     pieces = {to_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
     text = to_content(observed)
@@ -114,7 +117,7 @@ def _values_before_appends(observed: Value, before_position: int, operations: Se
 
 
 def _value_with_content(content: str, example: Value) -> Value:
-    """Wrap `content` in quotes or brackets, as `example` is. This is the inverse of `to_content`."""
+    """Return `content` in quotes if `example` is a string, or in brackets if it is a list. Return None if empty."""
     if not content or example is None:
         return None
     return f"[{content[:-1]}]" if example[0] == "[" else f'"{content}"'

@@ -26,7 +26,7 @@ class KeyChecker:
         initial_values: The values that the key may have had initially. A violation must hold for all of them.
         inference_error: Why the possible initial values could not be inferred, or "".
         uses_search: Whether the key needs the depth-first search.
-        steps: The work done so far.
+        steps: The work done so far. One step is roughly one partial linearization examined.
     """
 
     def __init__(

@@ -1,4 +1,9 @@
-"""Decides one key's history by depth-first search, trying each of the key's possible initial values in turn."""
+"""Checks whether one key's history is linearizable, by a depth-first search from each possible initial value in turn.
+
+The search is *blocked* at the first completion that it has not been able to linearize. Trying every order of the
+earlier operations can take too long. If the search stays blocked, it therefore *probes*: it tries to prove a violation
+from only the operations near that completion.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from cluster.check.unwritten_values import find_observer_of_unwritten_value
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 from cluster.check.violation_locator import ViolationLocator
 
-# After this many calls of `KeySearch.advance` without progress, look for a violation where the search is blocked.
+# Probe after this many calls of `KeySearch.advance` that end blocked at the same completion.
 _BLOCKED_CALLS_BEFORE_PROBE = 20
 
 
@@ -63,7 +68,7 @@ class KeySearch:
         is_linearizable = search.advance(steps)
         self.steps += search.steps - steps_before
         if is_linearizable is None:
-            return self._probe_if_stuck(search.blocked_position)
+            return self._probe_if_blocked(search.blocked_position)
         self._search = None
         if is_linearizable:
             if self._known_violation_at < NEVER:
@@ -82,8 +87,8 @@ class KeySearch:
             return KeyResult(VIOLATED, self._known_violation_at)
         return KeyResult(UNKNOWN, unknown_reason=reason)
 
-    def _probe_if_stuck(self, blocked_position: Position) -> KeyResult | None:
-        """Try once to prove a violation near `blocked_position`, if the search has long been unable to pass it."""
+    def _probe_if_blocked(self, blocked_position: Position) -> KeyResult | None:
+        """Probe once if the search has long been blocked here. Return a result if that proves a violation."""
         if blocked_position != self._blocked_at:
             self._blocked_at = blocked_position
             self._blocked_calls = 0

@@ -5,6 +5,11 @@ An edge linearizes one more *mutation*: a write, an append or a compare-and-set 
 writes give the start node two successors, one for each write that can go first. Reads need no edges: a read is
 linearized as soon as the key has the value that it returned. The history is linearizable if some path linearizes every
 successful operation.
+
+A read *observes* the value that it returned, and a CAS the value that it expects. To keep the graph small, all values
+that no remaining operation observes are merged into one, `UNOBSERVABLE`.
+
+Successful operations are indexed in completion order.
 """
 
 from __future__ import annotations
@@ -16,8 +21,8 @@ from cluster.check.append_content import to_content
 from cluster.check.indexed_history import IndexedHistory, SearchNode
 from cluster.check.look_ahead import LookAhead
 from cluster.check.models import UNOBSERVABLE, Value, apply_mutation, can_take_effect, observed_value
-from cluster.check.observability import Observability
-from cluster.check.operations import NEVER, Operation
+from cluster.check.observability import OBSERVED_UNTIL_END, LastObservers
+from cluster.check.operations import Operation
 from cluster.check.search import Search
 
 # How many nodes `LinearizationSearch.advance` visits before it checks its step limit again.
@@ -28,37 +33,36 @@ class LinearizationGraph:
     """The graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
 
     Attributes:
-        completions_covered: The length of the longest prefix of `history.successful` that any node has linearized.
+        completions_covered: The index of the first successful operation that the search has not yet got past.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self.history = IndexedHistory(operations)
         self.look_ahead = LookAhead(self.history)
         self.completions_covered = 0
-        self._observability = Observability(self.history)
-        self._effect_lifetimes = self._find_effect_lifetimes()
+        self._last_observers = LastObservers(self.history)
+        self._effect_observed_until = self._find_last_observers_of_effects()
         self._identical_groups = _group_identical(self.history.indeterminate)
 
     def apply_forced_operations(self, node: SearchNode) -> SearchNode:
         """Linearize every read that can go next and that returned the node's value."""
-        value, first_pending, done_ahead, done_indeterminate = node
+        value, first_unlinearized, done_ahead, done_indeterminate = node
         successful = self.history.successful
         open_reads = self.history.open_reads
-        while first_pending < len(successful):
-            for index in open_reads[first_pending]:
-                bit = 1 << (index - first_pending)
+        while first_unlinearized < len(successful):
+            for index in open_reads[first_unlinearized]:
+                bit = 1 << (index - first_unlinearized)
                 if not done_ahead & bit and successful[index].value == value:
                     done_ahead |= bit
             if not done_ahead & 1:
                 break
             passed = (~done_ahead & (done_ahead + 1)).bit_length() - 1  # ones at the low end
-            first_pending = first_pending + passed
+            first_unlinearized = first_unlinearized + passed
             done_ahead = done_ahead >> passed
-        self.completions_covered = max(self.completions_covered, first_pending)
-        if value != UNOBSERVABLE and self._is_unobservable(value, first_pending):
-            # Such values are equivalent, so they share one placeholder and the search visits them only once.
+        self.completions_covered = max(self.completions_covered, first_unlinearized)
+        if value != UNOBSERVABLE and self._is_unobservable(value, first_unlinearized):
             value = UNOBSERVABLE
-        return value, first_pending, done_ahead, done_indeterminate
+        return value, first_unlinearized, done_ahead, done_indeterminate
 
     def is_complete(self, node: SearchNode) -> bool:
         """Return whether the node has linearized every successful operation, which ends the search."""
@@ -66,43 +70,45 @@ class LinearizationGraph:
 
     def successors(self, node: SearchNode) -> list[SearchNode]:
         """Return the nodes reached by linearizing one more mutation. The most promising one is last."""
-        value, first_pending, done_ahead, done_indeterminate = node
+        value, first_unlinearized, done_ahead, done_indeterminate = node
         history = self.history
-        observer = self._find_next_observer(first_pending, done_ahead)
-        mutations = history.open_mutations[first_pending]
+        observer = self._find_next_observer(node)
+        mutations = history.open_mutations[first_unlinearized]
         # Mutations that no remaining operation observes are linearized just before the next write, without branching.
         unobserved = sum(
-            1 << (index - first_pending) for index in mutations if self._effect_lifetimes[index] < first_pending
+            1 << (index - first_unlinearized)
+            for index in mutations
+            if self._effect_observed_until[index] < first_unlinearized
         )
         ranked: list[tuple[int, int, SearchNode]] = []
         for index in mutations:
-            bit = 1 << (index - first_pending)
+            bit = 1 << (index - first_unlinearized)
             operation = history.successful[index]
             if not done_ahead & bit and can_take_effect(operation, value):
                 new_value = apply_mutation(operation, value)
                 linearized = bit | unobserved if operation.f == "write" else bit
-                successor = (new_value, first_pending, done_ahead | linearized, done_indeterminate)
+                successor = (new_value, first_unlinearized, done_ahead | linearized, done_indeterminate)
                 ranked.append((self._rank_value(new_value, observer), index, successor))
-        for index, new_value in self._find_indeterminate_effects(value, first_pending, done_indeterminate):
-            successor = (new_value, first_pending, done_ahead, done_indeterminate | 1 << index)
+        for index, new_value in self._find_indeterminate_effects(node):
+            successor = (new_value, first_unlinearized, done_ahead, done_indeterminate | 1 << index)
             ranked.append((2 + self._rank_value(new_value, observer), index, successor))
         if history.has_appends:
             ranked = [choice for choice in ranked if self.look_ahead.is_viable(choice[2])]
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [successor for _, _, successor in ranked]
 
-    def _is_unobservable(self, value: Value, first_pending: int) -> bool:
-        """Return whether no remaining read or CAS can see `value`."""
-        return not self._observability.is_observable(value, first_pending)
+    def _is_unobservable(self, value: Value, from_index: int) -> bool:
+        """Return whether no read or CAS at `from_index` or later observes `value`."""
+        return not self._last_observers.is_observable(value, from_index)
 
-    def _find_effect_lifetimes(self) -> list[int]:
-        return self._observability.find_effect_lifetimes()
+    def _find_last_observers_of_effects(self) -> list[int]:
+        """Return, for each successful operation, the index of the last operation that may observe its effect."""
+        return self._last_observers.find_last_observers_of_effects()
 
-    def _find_indeterminate_effects(
-        self, value: Value, first_pending: int, done_indeterminate: int
-    ) -> list[tuple[int, Value]]:
-        """Return (index, new value) for each mutation with an unknown outcome that can go next and change `value`."""
-        available = ((1 << self.history.indeterminate_invoked[first_pending]) - 1) & ~done_indeterminate
+    def _find_indeterminate_effects(self, node: SearchNode) -> list[tuple[int, Value]]:
+        """Return (index, new value) for each mutation with an unknown outcome that can go next and has an effect."""
+        value, first_unlinearized, _, done_indeterminate = node
+        available = ((1 << self.history.indeterminate_counts[first_unlinearized]) - 1) & ~done_indeterminate
         found: list[tuple[int, Value]] = []
         if not available:
             return found
@@ -115,12 +121,13 @@ class LinearizationGraph:
                     found.append(((left & -left).bit_length() - 1, new_value))
         return found
 
-    def _find_next_observer(self, first_pending: int, done_ahead: int) -> Operation | None:
-        """Return the first successful read or CAS that is not linearized yet."""
-        observers = self.history.observers
-        for at in range(bisect_left(observers, first_pending), len(observers)):
+    def _find_next_observer(self, node: SearchNode) -> Operation | None:
+        """Return the first successful read or CAS that the node has not linearized."""
+        _, first_unlinearized, done_ahead, _ = node
+        observers = self.history.observer_indexes
+        for at in range(bisect_left(observers, first_unlinearized), len(observers)):
             index = observers[at]
-            if not done_ahead >> (index - first_pending) & 1:
+            if not done_ahead >> (index - first_unlinearized) & 1:
                 return self.history.successful[index]
         return None
 
@@ -145,8 +152,10 @@ def _group_identical(operations: Sequence[Operation]) -> list[tuple[int, Operati
     return [(mask, members[signature]) for signature, mask in masks.items()]
 
 
-class ReachableValues(LinearizationGraph):
-    """A graph that makes a search visit every node, in order to collect the values that the key can have.
+class ValueCollectingGraph(LinearizationGraph):
+    """A graph that records the values that the key can have, while a search visits all its nodes.
+
+    It treats every value as observed, so that no values are merged and every order of the writes is explored.
 
     Attributes:
         values: The values of all visited nodes.
@@ -158,20 +167,22 @@ class ReachableValues(LinearizationGraph):
         self.values: dict[Value, None] = {}
         self.final_values: dict[Value, None] = {}
 
-    def _is_unobservable(self, value: Value, first_pending: int) -> bool:
-        """Return False, so that no value is replaced with a placeholder."""
+    def _is_unobservable(self, value: Value, from_index: int) -> bool:
         return False
 
-    def _find_effect_lifetimes(self) -> list[int]:
-        """Treat every write as observable until the end, so that all their orders are explored."""
-        return [NEVER] * len(self.history.successful)
+    def _find_last_observers_of_effects(self) -> list[int]:
+        return [OBSERVED_UNTIL_END] * len(self.history.successful)
 
     def is_complete(self, node: SearchNode) -> bool:
-        """Record the node's value, and return False so that the search continues."""
+        """Return False, so that the search does not stop at the first linearization."""
+        return False
+
+    def successors(self, node: SearchNode) -> list[SearchNode]:
+        """Record the node's value and return its successors. The search calls this once for each node."""
         self.values[node[0]] = None
         if super().is_complete(node):
             self.final_values[node[0]] = None
-        return False
+        return super().successors(node)
 
 
 class LinearizationSearch:
@@ -186,7 +197,7 @@ class LinearizationSearch:
 
     @property
     def steps(self) -> int:
-        """The work done so far: one step per visited node, plus the cost of look-ahead."""
+        """The work done so far: one step per visited node, plus the cost of pruning on a key with appends."""
         return self._search.nodes_visited + self._graph.look_ahead.steps
 
     @property

@@ -1,4 +1,7 @@
-"""Builds the live checker's report of a violation, with the operations that led up to it as the *witness*."""
+"""Builds the report of a linearizability violation that was found while a history was being recorded.
+
+The report includes a *witness*: the operations on the key that led up to the violation.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ WITNESS_OPS_MAX = 64  # the most operations that a witness lists
 
 
 class RecentOperations:
-    """The latest operations on one key since its value was last certain.
+    """The latest operations on one key since it last had only one possible value.
 
     Attributes:
         earlier_count: The number of operations before those.

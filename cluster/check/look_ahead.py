@@ -1,9 +1,10 @@
-"""Prunes the depth-first search of a key with appends, by looking at the values that later operations need.
+"""Prunes the linearizability search of a key with appends, by looking at the values that later operations need.
 
-For example, "a" and "b" are appended concurrently, and a later read returns "ba". A partial linearization that starts
-with "a" can be discarded at once, instead of when the search reaches the read.
+For example, "a" and "b" are appended concurrently, and a later read returns "ba". A partial linearization (a
+`SearchNode`) that starts with "a" can be discarded at once, instead of when the search reaches the read.
 
-An *observer* is a read or a compare-and-set. Operations are identified by their index in an `IndexedHistory`.
+An *observer* is an operation that needs a particular value: a read or a compare-and-set (CAS). A *mutation* is one that
+changes the value: a write, an append or a CAS. Operations are identified by their index in an `IndexedHistory`.
 """
 
 from __future__ import annotations
@@ -16,8 +17,8 @@ from cluster.check.indexed_history import IndexedHistory, SearchNode
 from cluster.check.models import observed_value
 from cluster.check.operations import Operation
 
-_OBSERVERS_MAX = 64  # the most observers that are tested per node
-_MUTATIONS_PER_STEP = 50  # examining this many mutations counts as one search step
+_OBSERVERS_MAX = 64  # the maximum number of observers to test for one partial linearization
+_MUTATIONS_PER_STEP = 50  # examining this many mutations costs as much as one step of the search
 
 
 class _Contributors(NamedTuple):
@@ -30,7 +31,7 @@ class _Contributors(NamedTuple):
 
 
 class LookAhead:
-    """Tests search nodes against the next few observers."""
+    """Tests partial linearizations against the next few observers."""
 
     def __init__(self, history: IndexedHistory) -> None:
         self._history = history
@@ -39,21 +40,21 @@ class LookAhead:
 
     @property
     def steps(self) -> int:
-        """The work done so far, in search steps."""
+        """The work done so far, which counts towards the search's step limit."""
         return self._mutations_examined // _MUTATIONS_PER_STEP
 
     def is_viable(self, node: SearchNode) -> bool:
         """Return False if an upcoming observer can no longer get the value that it needs."""
-        _, first_pending, done_ahead, _ = node
+        _, first_unlinearized, done_ahead, _ = node
         history = self._history
-        observers = history.observers
-        at = bisect_left(observers, first_pending)
+        observers = history.observer_indexes
+        at = bisect_left(observers, first_unlinearized)
         # Test as many observers as there are concurrent operations.
-        concurrency = len(history.open_reads[first_pending]) + len(history.open_mutations[first_pending])
+        concurrency = len(history.open_reads[first_unlinearized]) + len(history.open_mutations[first_unlinearized])
         tests_left = min(concurrency, _OBSERVERS_MAX)
         while at < len(observers) and tests_left:
             observer = observers[at]
-            if not done_ahead >> (observer - first_pending) & 1:
+            if not done_ahead >> (observer - first_unlinearized) & 1:
                 tests_left -= 1
                 if not self._can_value_still_arise(node, observer):
                     return False
@@ -61,12 +62,14 @@ class LookAhead:
         return True
 
     def _can_value_still_arise(self, node: SearchNode, observer_index: int) -> bool:
-        """Return whether appends can produce the observer's value, from the node's value or after a write."""
-        value, first_pending, done_ahead, done_indeterminate = node
-        contributors = self._find_contributors(observer_index, first_pending)
+        """Return whether the mutations that `node` has not linearized yet may produce the observer's value."""
+        value, first_unlinearized, done_ahead, done_indeterminate = node
+        contributors = self._find_contributors(observer_index, first_unlinearized)
         self._mutations_examined += 1 + len(contributors.successful) + len(contributors.indeterminate)
         left = [
-            o for n, o in contributors.successful if n >= first_pending and not done_ahead >> (n - first_pending) & 1
+            o
+            for n, o in contributors.successful
+            if n >= first_unlinearized and not done_ahead >> (n - first_unlinearized) & 1
         ]
         left += [o for n, o in contributors.indeterminate if not done_indeterminate >> n & 1]
         bases = [to_content(value), *(to_content(o.value) for o in left if o.f != "append")]
@@ -80,7 +83,7 @@ class LookAhead:
             observed = to_content(observed_value(history.successful[observer_index]))
             # Only mutations that were invoked before the observer completed count.
             indexes = dict.fromkeys((*range(from_index, observer_index), *history.open_mutations[observer_index]))
-            indeterminate = history.indeterminate[: history.indeterminate_invoked[observer_index]]
+            indeterminate = history.indeterminate[: history.indeterminate_counts[observer_index]]
             contributors = self._contributors_by_observer[observer_index] = _Contributors(
                 observed,
                 from_index,

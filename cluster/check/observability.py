@@ -1,8 +1,10 @@
-"""Determines how long each value of a key matters to the depth-first search.
+"""Finds the last operation that observes each value of a key, so that the linearizability search can forget the value.
 
-An *observer* is a read or a compare-and-set (CAS): it can be linearized only while the key has the value that it
-returned or expected. A value stops mattering after its last observer. For example, if no later read returns 1 or 2, the
-search need not distinguish the two orders of concurrent writes of 1 and 2.
+An *observer* of a value is a read that returned it, or a compare-and-set (CAS) that expects it. For example, if no
+later read returns 1 or 2, the search need not distinguish the two orders of concurrent writes of 1 and 2.
+
+On a key with appends, an operation also observes the parts of its value. A read of "abc" observes an earlier value
+"ab", and an appended *piece* "c".
 
 Operations are identified by their index in an `IndexedHistory`.
 """
@@ -11,14 +13,18 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection
+from typing import Final
 
 from cluster.check.append_content import OBSERVED_CHARS_MAX, Content, to_content
 from cluster.check.indexed_history import IndexedHistory
 from cluster.check.models import Value, observed_value
-from cluster.check.operations import NEVER
+
+# Special values for the index of a last observer.
+UNOBSERVED: Final = -1
+OBSERVED_UNTIL_END: Final = 1 << 62  # greater than every index
 
 
-class Observability:
+class LastObservers:
     """An index of the last observer of each value."""
 
     def __init__(self, history: IndexedHistory) -> None:
@@ -31,10 +37,10 @@ class Observability:
         self._sorted_keys = sorted(self._last_observers)
 
     def is_observable(self, value: Value, from_index: int) -> bool:
-        """Return whether an operation at `from_index` or later can observe `value`, or an extension of it."""
+        """Return whether `value` has an observer at `from_index` or later."""
         key = self._lookup_key(value)
         if not self._history.has_appends:
-            return self._last_observers.get(key, -1) >= from_index
+            return self._last_observers.get(key, UNOBSERVED) >= from_index
         for at in range(bisect_left(self._sorted_keys, key), len(self._sorted_keys)):
             observed = self._sorted_keys[at]
             if not observed.startswith(key):
@@ -43,34 +49,31 @@ class Observability:
                 return True
         return False
 
-    def find_effect_lifetimes(self) -> list[int]:
-        """Return, for each successful operation, the index of the last operation that may observe its effect.
-
-        The index is -1 if none does, and `NEVER` if the effect must be treated as observable until the end.
-        """
+    def find_last_observers_of_effects(self) -> list[int]:
+        """Return, for each successful operation, the index of the last observer of what it wrote or appended."""
         successful = self._history.successful
         if not any(o.f == "write" for o in successful):
-            return [NEVER] * len(successful)  # without writes, no effect is overwritten
+            return [OBSERVED_UNTIL_END] * len(successful)  # without writes, no effect is overwritten
         by_piece = self._find_last_observers_of_pieces({to_content(o.value) for o in successful if o.f == "append"})
-        lifetimes = []
+        last_observers = []
         for operation in successful:
             if operation.f == "append":
-                lifetimes.append(by_piece[to_content(operation.value)])
+                last_observers.append(by_piece[to_content(operation.value)])
             elif operation.f == "write":
-                lifetimes.append(self._find_last_observer_of_value(operation.value))
+                last_observers.append(self._find_last_observer_of_value(operation.value))
             else:
-                lifetimes.append(NEVER)
-        return lifetimes
+                last_observers.append(OBSERVED_UNTIL_END)
+        return last_observers
 
     def _lookup_key(self, value: Value) -> str:
         return to_content(value) if self._history.has_appends else value or ""
 
     def _find_last_observer_of_value(self, value: Value) -> int:
-        """Return the index of the last observer of `value` or of an extension of it, or -1."""
+        """Return the index of the last observer of `value`, or `UNOBSERVED`."""
         key = self._lookup_key(value)
         if not self._history.has_appends:
-            return self._last_observers.get(key, -1)
-        last = -1
+            return self._last_observers.get(key, UNOBSERVED)
+        last = UNOBSERVED
         for at in range(bisect_left(self._sorted_keys, key), len(self._sorted_keys)):
             observed = self._sorted_keys[at]
             if not observed.startswith(key):
@@ -79,11 +82,11 @@ class Observability:
         return last
 
     def _find_last_observers_of_pieces(self, pieces: Collection[Content]) -> dict[Content, int]:
-        """Map each appended piece to the index of the last observer of a value that contains it, or to -1."""
+        """Map each piece to the index of the last observer of a value that contains it, or to `UNOBSERVED`."""
         if sum(map(len, self._last_observers)) > OBSERVED_CHARS_MAX:
             # There is too much text to scan, so assume that every piece is observed until the end.
-            return dict.fromkeys(pieces, NEVER)
-        found = dict.fromkeys(pieces, -1)
+            return dict.fromkeys(pieces, OBSERVED_UNTIL_END)
+        found = dict.fromkeys(pieces, UNOBSERVED)
         lengths = sorted({len(piece) for piece in pieces})
         for content, index in self._last_observers.items():
             for at in range(len(content)):

@@ -104,10 +104,12 @@ class Operations(msgspec.Struct, frozen=True):
     """All operations of a history.
 
     Attributes:
+        model: The name of the set of operations that the keys support: a key of `MODELS`.
         by_key: The operations of each key, in invocation order.
-        ok_count: How many of the `count` operations succeeded.
-        skipped: The amount of skipped input by category, such as "lines of comment".
-        keys_after_reset: The keys that follow a `reset` entry, and are therefore known to start absent.
+        count: The total number of operations.
+        completed: The number of operations with the outcome "ok".
+        passed_over: The amount of skipped input by category, such as "lines of comment".
+        emptied: The keys that follow a `reset` entry, and are therefore known to start absent.
     """
 
     model: str

@@ -1,11 +1,15 @@
-"""Tracks all the ways in which one register's history can be linearized, as operations are invoked and completed.
+"""Tracks all the ways in which one register's history can be linearized.
 
-Each way is a *configuration*. For example, after concurrent writes of 1 and 2 have completed, there are two: the
-register holds 1, or it holds 2. A later read of 2 eliminates the first. The history is linearizable while at least one
-configuration remains.
+Each way is a *configuration*: the register's value, and the pending operations that have already taken effect. While
+write(2) is pending on a register that held 1, the possibilities are (1, {}) and (2, {write(2)}). A read of 2 eliminates
+the first. The history is linearizable while at least one configuration remains.
 
-The algorithm is just-in-time linearization (Lowe 2017, §4): a write or compare-and-set (CAS) is linearized only when it
-completes, or when another completing operation needs its effect.
+The algorithm is just-in-time linearization (Lowe 2017, §4):
+- A write or compare-and-set (CAS) is linearized when it completes, or when a completing operation needs its effect.
+- A read is linearized as soon as the register holds its result. The tracker thus needs the result at the invocation, so
+  the caller buffers the history until the read has completed.
+
+A write or CAS with an unknown outcome is *indeterminate*. It stays pending, because it may take effect at any time.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
@@ -87,11 +91,7 @@ class ConfigurationTracker:
         return all(op.process == other_ops[bit].process for bit, op in ops.items())
 
     def invoke(self, op: RegisterOp) -> None:
-        """Add a pending operation.
-
-        A read is linearized as soon as the register holds its result. The caller must therefore buffer the history
-        until the read completes, and set `op.value` to the result.
-        """
+        """Add a pending operation. For a read, `op.value` must already hold the result."""
         self._pending.add(op)
         if op.f == "read":
             result = op.value
@@ -133,7 +133,7 @@ class ConfigurationTracker:
         return bool(self.configs)
 
     def complete_failed(self, op: RegisterOp) -> bool:
-        """Complete `op` without effect. Return False if every configuration relied on it."""
+        """Complete `op` without effect. Drop the configurations that linearized it, and return whether any remain."""
         bit = op.bit
         self.configs = {
             (value, linearized, backdatable & ~bit): None
@@ -144,7 +144,7 @@ class ConfigurationTracker:
         return bool(self.configs)
 
     def complete_indeterminate(self, op: RegisterOp) -> None:
-        """Record that the outcome of `op` is unknown. A write or CAS stays pending, since it may take effect later."""
+        """Record that the outcome of `op` is unknown. A read is dropped, and a write or CAS stays pending."""
         if op.f == "read":
             self._drop(op)
             return
@@ -153,7 +153,7 @@ class ConfigurationTracker:
             # Identical indeterminate operations are interchangeable, so they are always linearized in the order of
             # their bits. Otherwise each of them would double the number of configurations.
             self.configs = {canonicalize(config, identical): None for config in self.configs}
-        self._shrink_identical_group(identical)
+        self._drop_surplus_identical(identical)
         self.configs = self._prune(self.configs)
 
     def drop_operation(self, process: int) -> None:
@@ -169,20 +169,26 @@ class ConfigurationTracker:
         }
         self._pending.remove(op)
 
-    def _shrink_identical_group(self, group_mask: int) -> None:
-        """From a group of identical indeterminate operations, drop those that every configuration has linearized."""
-        linearized_everywhere = group_mask
+    def _drop_surplus_identical(self, identical_mask: int) -> None:
+        """Of several identical indeterminate operations, drop those that every configuration has linearized.
+
+        `identical_mask` is the union of their `RegisterOp.bit` values.
+        """
+        linearized_everywhere = identical_mask
         for _, linearized, _ in self.configs:
             linearized_everywhere &= linearized
         for bit in split_bits(linearized_everywhere):
             self._drop(self._pending.by_bit[bit])
-        left = group_mask & ~linearized_everywhere
+        left = identical_mask & ~linearized_everywhere
         if self._approximate and left.bit_count() > APPROXIMATE_INDETERMINATE_MAX:
             self._drop(self._pending.by_bit[1 << left.bit_length() >> 1])
             self.is_incomplete = True
 
     def _prune(self, configs: ConfigurationSet) -> ConfigurationSet:
-        """Remove redundant configurations. Raise `SearchLimitExceeded` if too many remain."""
+        """Remove each configuration that allows no continuation of the history beyond those that another one allows.
+
+        Raise `SearchLimitExceeded` if too many remain.
+        """
         if len(configs) < 2 or (
             len(configs) <= APPROXIMATE_CONFIGS_MAX and len({value for value, _, _ in configs}) == len(configs)
         ):
@@ -205,7 +211,7 @@ class ConfigurationTracker:
         return dict.fromkeys(kept)
 
     def _discard_similar(self, configs: list[Configuration]) -> Iterable[Configuration]:
-        """Keep one configuration of each group that differs only in its indeterminate operations."""
+        """Keep only the first of any configurations that differ only in which indeterminate operations took effect."""
         # `_prune` sorted `configs`, so the first of a group has linearized the fewest indeterminate operations.
         # Discarding the others keeps the check fast for a long history with few distinct values.
         determinate = ~self._pending.indeterminate

@@ -4,6 +4,9 @@ The register's initial value may be unknown: a history that starts with a read o
 already held 5. Each possible initial value is therefore a *candidate* with its own `IncrementalChecker`. A candidate
 that finds a violation is dropped, and the history is non-linearizable only if no candidate remains.
 
+To bound its work, an `IncrementalChecker` may give up, or may discard some possible linearizations. A violation that it
+finds after discarding any is only suspected. In both cases the verdict is "unknown".
+
 A *record* is an invocation or a completion, and its *position* is its index in the history.
 """
 
@@ -31,7 +34,7 @@ class RegisterChecker:
     Attributes:
         verdict: "ok", "violated" or "unknown", or None while undecided.
         violation_position: If the verdict is "violated", where the history stops being linearizable.
-        suspected_position: If the verdict is "unknown", where a violation was found but not proven, if anywhere.
+        suspected_position: If the verdict is "unknown", the position of the suspected violation, if there is one.
         valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 
@@ -62,7 +65,7 @@ class RegisterChecker:
 
     @property
     def steps(self) -> int:
-        """The search steps taken so far, for all candidates."""
+        """The work done so far for all candidates. One step is roughly one partial linearization examined."""
         return self._steps_of_dropped_candidates + sum(
             candidate.checker.step_counter.steps for candidate in self._candidates
         )
@@ -72,7 +75,7 @@ class RegisterChecker:
         return tuple(value for candidate in self._candidates for value in candidate.initial_values)
 
     def advance(self, budget: int) -> None:
-        """Replay at most `budget` more records. Stop early after about `budget` search steps."""
+        """Continue until `budget` more records are replayed or `steps` has grown by `budget`, whichever is first."""
         limit = self.steps + budget
         records_left = budget
         if len(self._candidates) == 1:

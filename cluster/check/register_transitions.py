@@ -1,7 +1,15 @@
-"""Computes the configurations that result from linearizing an operation that has just completed.
+"""Linearizes a register operation that has just completed, in every possible way.
 
-The operation is either linearized now, or backdated to just before the latest write. `cluster.check.configuration`
-defines configurations and backdating. In the results, the completed operation's bit is cleared.
+The functions map configurations to configurations. A *configuration* is one way to linearize the history so far: the
+register's value, and the pending operations that have already taken effect. A set of pending operations is a bit mask,
+in which each operation is represented by its `RegisterOp.bit`.
+
+The completed operation can go in two places:
+- At the end of the linearization (`linearize_now`).
+- Just before the latest linearized write, if it was already pending then (`linearize_backdated`). For example, write(1)
+  and write(2) overlap, and write(2) is linearized. *Backdating* write(1) leaves the register at 2.
+
+The returned configurations do not contain the completed operation, because it is no longer pending.
 """
 
 from __future__ import annotations
@@ -14,7 +22,8 @@ from cluster.check.dominance import DominanceFilter
 from cluster.check.register_operations import PendingOperations, RegisterOp
 from cluster.check.search import SearchLimitExceeded, StepCounter
 
-_DOMINANCE_CANDIDATES_MAX = 32  # per register value, the most visited configurations that a new one is compared with
+# How many configurations per register value the search remembers in order to recognize redundant ones.
+_DOMINANCE_CANDIDATES_MAX = 32
 
 
 def linearize_backdated(pending: PendingOperations, config: Configuration, op: RegisterOp) -> list[Configuration]:
@@ -95,14 +104,14 @@ def _linearize_without_cas(
 
 
 def _backdate_write(pending: PendingOperations, config: Configuration, bit: int, value: Value) -> Configuration:
-    """Backdate a write, and the backdatable reads of its value."""
+    """Backdate the write `bit` of `value`, and the pending reads of that value that can be backdated with it."""
     current_value, linearized, backdatable = config
     backdated = bit | (pending.reads_of.get(value, 0) & backdatable)
     return current_value, linearized | backdated, backdatable & ~backdated
 
 
 def _apply_write(pending: PendingOperations, config: Configuration, bit: int, value: Value) -> Configuration:
-    """Linearize a write and the pending reads of its value. The other pending reads and writes become backdatable."""
+    """Linearize a write and the pending reads of its value. Other pending reads and writes can later be backdated."""
     # Deciding later which of them to backdate avoids enumerating the 2ⁿ subsets of n concurrent writes.
     linearized = config[1] | bit | pending.reads_of.get(value, 0)
     return value, linearized, (pending.reads | pending.writes) & ~linearized
@@ -123,12 +132,14 @@ def _observed_values(op: RegisterOp) -> tuple[Value, ...]:
 
 
 def _find_useful_cas(pending: PendingOperations, completed: RegisterOp) -> int:
-    """Return the mask of the pending CAS operations that are worth linearizing before `completed`."""
+    """Return the mask of the pending CAS operations that may have to be linearized before `completed`.
+
+    These are all the others, except those with an unknown outcome whose new value no operation reads or expects.
+    """
     other_cas = pending.cas & ~completed.bit
     useful = other_cas & ~pending.indeterminate
     if useful == other_cas:
         return useful
-    # An indeterminate CAS is useful only if another operation needs the value that it writes.
     wanted = (
         set(_observed_values(completed))
         | set(pending.reads_of)

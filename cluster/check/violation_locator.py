@@ -1,5 +1,9 @@
 """Finds the position at which one key's history stops being linearizable.
 
+A *position* is the index of an invocation or completion in the history. The search for a linearization (`KeySearch`)
+only knows where it is *blocked*: at the first completion that it could not linearize. This module finds the violation
+at or after that position.
+
 In a short history, it bisects the prefixes. In a long history, checking a whole prefix is too slow, so it checks an
 *excerpt*: only the last few operations of the prefix, starting from any value. Since an excerpt assumes nothing about
 the earlier operations, a violation in it is a violation of the whole history.
@@ -19,7 +23,7 @@ from cluster.check.search import SearchLimitExceeded, find_shortest_failing_pref
 _SHORT_HISTORY_OPERATIONS_MAX = 1_000
 _PREFIX_STEPS_MAX = 2_000  # the step limit for checking one prefix of a short history
 _EXCERPT_OPERATIONS = 25  # the length of an excerpt
-_EXCERPTS_MAX = 100  # the most excerpts that are checked in one attempt
+_EXCERPTS_MAX = 100  # the maximum number of excerpts to check near one position
 
 
 class ViolationLocator:
@@ -31,9 +35,9 @@ class ViolationLocator:
         self._is_long = len(operations) > _SHORT_HISTORY_OPERATIONS_MAX
 
     def find_earliest(self, blocked_position: Position, end_position: Position) -> Position:
-        """Return the end of the shortest non-linearizable prefix, after a search has failed.
+        """Return the end of the shortest non-linearizable prefix.
 
-        The search covered the history before `end_position`, and could not pass the completion at `blocked_position`.
+        Call this once `KeySearch` has found that the history before `end_position` has no linearization.
         """
         # The prefix that ends at `blocked_position` may still be linearizable, because operations that complete later
         # count as pending in it. Longer prefixes are therefore tried too.
@@ -52,9 +56,9 @@ class ViolationLocator:
         return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable) - 1]
 
     def probe_near(self, position: Position) -> Position | None:
-        """Look for a violation at or soon after `position`, in a long history that is still undecided.
+        """Look for a violation at or soon after `position`, where an unfinished `KeySearch` is blocked.
 
-        Return None if none is proven, or if the history is short.
+        Return its position. Return None if no excerpt proves one, or if the history is short.
         """
         if not self._is_long:
             return None

@@ -1,7 +1,8 @@
 """Decodes a sequence of JSON values strictly, with size limits and with line numbers in its errors.
 
-Values get the same Python types as in the EDN parser, so that the checkers need not know the file's format: an array
-becomes a tuple, and the keys of a nested object become EDN text, which includes the quotes.
+A history can also be in EDN, Jepsen's data notation. Values get the same Python types in both formats, so that the
+checkers need not know the format: an array becomes a tuple, and each key of a nested object becomes its EDN text, which
+includes the quotes.
 """
 
 from __future__ import annotations

@@ -13,7 +13,10 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
 def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
-    """Sort the list in place and return it. Raise `Malformed` for a duplicate index or a missing sort field."""
+    """Sort the list in place and return it.
+
+    Raise `Malformed` for a duplicate index, or if the entries are out of order and some lack the sort field.
+    """
     if any(entry.index is not None for entry in entries):
         _sort_by_index(entries)
     else:

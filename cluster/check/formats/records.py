@@ -32,13 +32,13 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READ_NAMES = ("read", "get")
-# A true value in one of these fields marks a read at the end of a test. They are counted as unknown fields, because the
-# register checker ignores them. The workload loader, which uses them, removes those counts.
+# A true value in one of these fields marks a read at the end of a test, and sets `HistoryEntry.is_final`. Only the
+# workload checkers use that flag, so the fields are also counted as unknown.
 FINAL_FIELDS = ("final", "final?")
-# These form the label under which an unknown field is counted, such as "fields called val". A field that looks like a
-# misnamed `time` gets the suffix, to warn that the records are checked in file order. Do not reword the two strings:
-# they appear in keys of the JSON report.
+# The count of an unknown field `val` has the label "fields called val". Labels are keys in the JSON report, so the next
+# two strings must not change.
 UNKNOWN_FIELD_PREFIX = "fields called "
+# Added to the label if the field looks like a misnamed `time`, to warn that the records are checked in file order.
 MISNAMED_TIME_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
 _KEY_LIKE_FIELDS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))

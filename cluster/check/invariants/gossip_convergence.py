@@ -1,8 +1,7 @@
 """Gossip convergence: once all faults are healed, each node's state must reach every other node.
 
-The check has no deadline. It reports a node that still lacks some of that state, and has received none of it for too
-many gossip rounds. This is valid only if no messages are lost and no keys change after healing, so the check runs only
-in the simulator.
+The check has no deadline. It reports a node that is still behind and has made no progress for too many gossip rounds.
+This is valid only if no messages are lost and no keys change after healing, so the check runs only in the simulator.
 """
 
 from __future__ import annotations
@@ -60,7 +59,7 @@ class GossipConvergence(Monitor):
         self._missing_peers = {observer: [node for node in nodes if node != observer] for observer in nodes}
 
     def restart_measurement(self) -> None:
-        """Reset the count of rounds without progress. Call this while a fault is active."""
+        """Reset the count of rounds without progress, so that a fault active after `begin` causes no false alarm."""
         self._sample_at_last_progress.clear()
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:

@@ -37,9 +37,9 @@ from cluster.check.workloads.txn.schedule import search_finds_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# A `Model` lists only the cycle types that it prohibits. This table covers the other anomalies: for example, a model
-# that prohibits G1c also prohibits G1a. Every model prohibits the anomalies that are not in the table.
-_PROHIBITED_ALONG_WITH = {
+# A `Model` lists only the cycle types that it prohibits. It prohibits an anomaly if it lists the type given here: for
+# example, a model that prohibits G1c also prohibits G1a. Every model prohibits the anomalies that are not in the table.
+_CYCLE_TYPE_BY_ANOMALY = {
     "G1a": "G1c",
     "G1b": "G1c",
     "lost-update": "G-single",
@@ -58,9 +58,9 @@ def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str
     return _Checker(operations, resolve_models(consistency), is_list_append=False).check()
 
 
-def _governing_cycle_type(anomaly: Anomaly) -> str:
-    """Return the cycle type that a model must prohibit in order to prohibit `anomaly`."""
-    return _PROHIBITED_ALONG_WITH.get(anomaly.name, CYCLES[0])
+def _cycle_type_of(anomaly: Anomaly) -> str:
+    """Look up `anomaly` in `_CYCLE_TYPE_BY_ANOMALY`. The default is the cycle type that every model prohibits."""
+    return _CYCLE_TYPE_BY_ANOMALY.get(anomaly.name, CYCLES[0])
 
 
 class _Checker:
@@ -82,7 +82,7 @@ class _Checker:
             if models and not any(anomaly.cycle for anomaly in prohibited):
                 self._add_order_edges(order)
                 prohibited += _select_prohibited(find_cycles(self._graph, order), models)
-        prohibited.sort(key=lambda anomaly: CYCLES.index(_governing_cycle_type(anomaly)))
+        prohibited.sort(key=lambda anomaly: CYCLES.index(_cycle_type_of(anomaly)))
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
             "keys": len(self._keys),
@@ -130,12 +130,12 @@ class _Checker:
             return Reason.NO_READ
         if not any(transaction.is_committed and transaction.writes for transaction in self._transactions):
             return Reason.NO_WRITE
-        return None if all(map(self._can_order_writes, self._models)) else Reason.UNORDERED_WRITES
+        return None if all(map(self._try_to_order_writes, self._models)) else Reason.UNORDERED_WRITES
 
-    def _can_order_writes(self, model: Model) -> bool:
-        """Return whether an order that satisfies `model` is found for the writes whose order the reads do not reveal.
+    def _try_to_order_writes(self, model: Model) -> bool:
+        """Search for an order of the writes that satisfies `model`, since the reads may leave some writes unordered.
 
-        False does not prove that there is none.
+        Return whether one was found. False does not prove that there is none.
         """
         is_snapshot = not model.prohibits("G2")
         # In these cases any topological order of the graph will do, because no read depends on the choice.
@@ -153,6 +153,4 @@ class _Checker:
 
 
 def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
-    return [
-        anomaly for anomaly in anomalies if any(model.prohibits(_governing_cycle_type(anomaly)) for model in models)
-    ]
+    return [anomaly for anomaly in anomalies if any(model.prohibits(_cycle_type_of(anomaly)) for model in models)]

@@ -1,8 +1,8 @@
 """Searches for a *schedule*: an order of execution that explains what every transaction in a history read.
 
-The dependency graph (see `graph`) does not always settle this. For example, if two transactions write a key without
-reading it, their order may be unknown, and either order may create a cycle. The problem is NP-complete, so the search
-has a work limit. It follows Biswas & Enea (OOPSLA 2019).
+The dependency graph, whose edges say which transaction must precede which, can be acyclic although no schedule exists.
+For example, if two transactions write a key without reading it, their order may be unknown, and either order may create
+a cycle. The problem is NP-complete, so the search has a work limit. It follows Biswas & Enea (OOPSLA 2019).
 
 A schedule is a sequence of *events*. Under serializability, each transaction is one event. Under snapshot isolation it
 is two: its start, which does the reads, and its commit, which does the writes. An event can run when both of these
@@ -55,9 +55,11 @@ class _SlotWrite(NamedTuple):
 class _Events:
     """The events of a history and their constraints.
 
-    Events read and write numbered variables, called *slots*. Each key has a slot for its value, and one that acts as a
-    lock under snapshot isolation: a writer's start writes it and the writer's commit reads it, so no other writer of
-    the key can start in between.
+    Events read and write numbered variables, called *slots*. Each key has a slot for its value.
+
+    Snapshot isolation forbids concurrent writers of a key, so each key also has a lock slot. A writer's start writes
+    that slot, and its commit reads it. A slot cannot be overwritten while a read of it is outstanding, so no other
+    writer can start in between.
 
     Attributes:
         reads: The slots that each event reads.
@@ -153,7 +155,7 @@ class _Search:
         return self._is_safe_to_run_first(event), -self._events.estimated_positions[event], event
 
     def _is_safe_to_run_first(self, event: int) -> bool:
-        """Return whether the event can run as soon as possible, without ruling out a schedule.
+        """Return whether running the event first is never a wrong choice, so that no alternative needs to be tried.
 
         That holds if each of its writes has no readers, or replaces a value that the event itself reads.
         """
