@@ -179,7 +179,7 @@ class Lab:
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        await self._started().stop()
+        await self._get_client().stop()
 
     def _prepare_output_paths(self) -> None:
         if self._spec.record:
@@ -192,15 +192,15 @@ class Lab:
         if self._client is not None:
             self._client.terminate()
 
-    def _started(self) -> LabClient:
+    def _get_client(self) -> LabClient:
         """Return the connection to the lab, which may have stopped. Raise `UsageError` if it was never started."""
         if self._client is None:
             raise UsageError("the lab has not started: use it inside `async with faultline.Lab(...) as lab`")
         return self._client
 
-    def _running(self) -> LabClient:
+    def _get_running_client(self) -> LabClient:
         """Return the connection to the lab. Raise an error unless the lab is running, in the current event loop."""
-        client = self._started()
+        client = self._get_client()
         if client.is_stopping:
             raise UsageError(
                 "the lab has finished: it cannot be used after `finish()` or outside its `async with` block"
@@ -215,13 +215,13 @@ class Lab:
     @property
     def nodes(self) -> tuple[str, ...]:
         """The names of the nodes, such as "n1" or "etcd1"."""
-        view = self._started().view
+        view = self._get_client().view
         return tuple(map(view.name_of, view.nodes))
 
     @property
     def endpoints(self) -> Mapping[str, Endpoint]:
         """The client endpoint of each server that has a port, by name. It is empty unless the lab runs servers."""
-        servers = self._started().view.servers
+        servers = self._get_client().view.servers
         return {server.name: _build_endpoint(server) for server in servers if server.client_address}
 
     @property
@@ -240,7 +240,7 @@ class Lab:
         therefore remains the leader until it steps down or another node is elected. Raise `WaitTimeout` after `timeout`
         seconds.
         """
-        client = self._running()
+        client = self._get_running_client()
         if other_than is not None and other_than not in self.nodes:
             raise UsageError(f"unknown node {other_than!r}{did_you_mean(str(other_than), self.nodes)}")
 
@@ -257,7 +257,7 @@ class Lab:
 
         Raise `LabStopped` after the last event if the lab stopped unexpectedly.
         """
-        client = self._started()
+        client = self._get_client()
         log = client.event_log
         position = 0
 
@@ -287,11 +287,11 @@ class Lab:
             CommandFailed: The command was not confirmed, and may still take effect.
             ExpectationMissed: The condition of an `expect` command did not hold.
         """
-        client = self._running()
+        client = self._get_running_client()
         parsed = parse(command, client.view.dialect)
         if isinstance(parsed, model.Keep):
             raise UsageError("'keep' is not available in Python: a lab always stops at the end of its block")
-        with _forgetting(client, await client.submit(command)) as request:
+        with _discard_response_on_exit(client, await client.submit(command)) as request:
             result = _result_or_raise(await client.wait_for_response(request))
         if isinstance(parsed, _CHANGES_FAULTS):
             await _wait_until_applied(client, command)
@@ -305,13 +305,13 @@ class Lab:
         A crashed node then restarts in the background. The fault also expires by itself: after the duration in
         the command, such as "for 3s", or else after a default of at most ten minutes.
         """
-        client = self._running()
+        client = self._get_running_client()
         parsed = parse(command, client.view.dialect)
         if not isinstance(parsed, model.ExpiringCommand):
             raise UsageError(f"{command[:80]!r} is not a fault that can be healed: pass it to `lab.run` instead")
         if isinstance(parsed, model.Pause) and not parsed.for_us:  # it would end after ten seconds
             command = replace(parsed, for_us=model.FAULT_DEFAULT_US).canonical()
-        with _forgetting(client, await client.submit(command)) as request:
+        with _discard_response_on_exit(client, await client.submit(command)) as request:
             try:
                 fault_id = _result_or_raise(await client.wait_for_response(request)).fault_id
                 await _wait_until_applied(client, command)
@@ -335,20 +335,20 @@ class Lab:
 
     async def put(self, key: str, value: str | int) -> None:
         """Write a key through a workload client. If this raises `CommandFailed`, the write may still take effect."""
-        await self._run_exactly(model.Put(key, str(value)))
+        await self._run_put_or_get(model.Put(key, str(value)))
 
     async def get(self, key: str) -> str | None:
         """Read a key through a workload client. Return None if it does not exist."""
-        return (await self._run_exactly(model.Get(key))).value
+        return (await self._run_put_or_get(model.Get(key))).value
 
-    async def _run_exactly(self, command: model.Put | model.Get) -> CommandResult:
+    async def _run_put_or_get(self, command: model.Put | model.Get) -> CommandResult:
         """Run a put or a get, which is sent to the lab as a line of text.
 
         Raise `UsageError` if that text cannot represent the key or the value exactly, such as a key with a space.
         """
         text = command.canonical()
         try:
-            is_exact = parse(text, self._running().view.dialect) == command
+            is_exact = parse(text, self._get_running_client().view.dialect) == command
         except ParseError:
             is_exact = False
         if not is_exact:
@@ -365,7 +365,7 @@ class Lab:
         """
         async with self._finish_lock:
             if self._report is None:
-                client = self._running()
+                client = self._get_running_client()
                 await client.run_final_checks()
                 await client.stop()
                 self._report = build_report(client)
@@ -382,7 +382,7 @@ def _require_same_loop(client: LabClient) -> None:
 
 
 @contextmanager
-def _forgetting(client: LabClient, request: int) -> Iterator[int]:
+def _discard_response_on_exit(client: LabClient, request: int) -> Iterator[int]:
     """Yield the request number `request`, and discard the stored response to it when the block ends."""
     try:
         yield request

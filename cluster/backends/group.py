@@ -1,8 +1,10 @@
 """The interface through which the incident runner starts and controls the servers that an incident depends on.
 
-Such a set of servers is a *backend*: for example, a Redis primary and its replicas. Each *kind* of backend, such as
-"redis", has a module that is listed in `KINDS` and implements `Kind`. For each run, the runner passes a `GroupSpec` to
-that module's `prepare` function and receives a `Group`, which represents the servers.
+A *backend* is one such service, such as Redis. A `Group` controls its servers, such as a primary and its replicas. Each
+kind of backend is implemented by a module that is listed in `KINDS`. For each run, the runner:
+1. Passes a `GroupSpec` to the module's `prepare` function, which returns the `Group`.
+2. Calls `Group.open`.
+3. For each server, forks the process that `Group.build_launch` describes, and calls `Group.wait_ready`.
 
 The runner can *freeze* a run, which stops the run's processes and its clock until it resumes.
 
@@ -53,7 +55,8 @@ class GroupSpec(msgspec.Struct, frozen=True):
         folder: A directory reserved for this backend.
         scale: The factor by which the backend multiplies the timers in `options`.
         options: The backend's options from the incident spec, with the incident's settings substituted.
-        registry: Only for the kind "ringstore": the URLs of a key-value store in which a starting node finds a peer.
+        registry: The URLs of a key-value store in which a starting server finds a peer. Only the Cassandra-style
+            database ("ringstore") uses one.
         clock_path: The file that holds the run's clock, or "" if the run cannot be frozen.
     """
 
@@ -84,8 +87,8 @@ class Group:
 
     # One URL per server, in the order of `GroupSpec.names`. The incident's processes connect to these.
     urls: tuple[str, ...]
-    # Whether the servers themselves inject faults into the links between them (see `apply`). If not, the runner does
-    # so, by putting a proxy in front of each address in `peers`.
+    # Whether the servers themselves inject faults into the links between them (`apply_link_faults`). If not, the
+    # runner does so, by putting a proxy in front of each address in `peers`.
     injects_link_faults = False
     # The addresses at which the servers connect to each other.
     peers: tuple[str, ...] = ()
@@ -97,10 +100,10 @@ class Group:
     async def open(self) -> None:
         """Set up resources in the runner's process, before the first server starts."""
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start or restart the server `name`. A restart keeps the server's data on disk.
 
-        `urls` are the addresses of the proxies in front of `peers`, if the runner uses proxies.
+        `peer_urls` are the addresses of the proxies in front of `peers`, if the runner uses proxies.
         """
         raise NotImplementedError
 
@@ -137,8 +140,8 @@ class Group:
         """Release sockets and files, after the last server has exited."""
 
 
-class Kind(Protocol):
-    """The interface of a backend module.
+class BackendModule(Protocol):
+    """The module that implements one kind of backend.
 
     Attributes:
         REQUIRED_PACKAGES: Python packages that must be installed.
@@ -158,6 +161,6 @@ class Kind(Protocol):
     def prepare(self, spec: GroupSpec, trace: Trace) -> Group: ...
 
 
-def load_backend_kind(name: str, program: str = "") -> Kind:
+def load_backend_kind(name: str, program: str = "") -> BackendModule:
     """Import the module of a backend kind, or of the installed `program` that replaces its built-in servers."""
-    return cast(Kind, importlib.import_module(INSTALLED_PROGRAMS[name][program] if program else KINDS[name]))
+    return cast(BackendModule, importlib.import_module(INSTALLED_PROGRAMS[name][program] if program else KINDS[name]))

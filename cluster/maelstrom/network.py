@@ -81,7 +81,7 @@ class Inbox:
 
 
 class Counters:
-    """The totals of one link or message type."""
+    """The message counts of one link or one message type."""
 
     def __init__(self) -> None:
         self.sent = 0

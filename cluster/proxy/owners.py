@@ -17,8 +17,8 @@ from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, 
 from cluster.runtime.process_tree import find_trees
 
 
-class Outsider(Enum):
-    """The owner of a connection that belongs to no server."""
+class NonNodeOwner(Enum):
+    """The owner of a socket that does not belong to any node of the cluster."""
 
     CLIENT = auto()  # another process of this user
     OTHER_USER = auto()
@@ -27,15 +27,17 @@ class Outsider(Enum):
     UNKNOWN = auto()
 
 
-def find_owner(source: TcpAddress, destination: TcpAddress, groups: Mapping[int, NodeId]) -> NodeId | Outsider:
+def find_owner(
+    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
+) -> NodeId | NonNodeOwner:
     """Return the owner of the socket that connected from `source` to `destination`.
 
-    `groups` maps process group IDs to servers. A server owns the sockets of its whole process tree, even of
+    `node_by_pgid` maps process group IDs to cluster nodes. A node owns the sockets of its whole process tree, even of
     processes that have switched to another user.
     """
     if supports_socket_lookup():
-        return _find_owner_by_inode(source, destination, groups)
-    return _find_owner_by_port(source[1], destination[1], groups)
+        return _find_owner_by_inode(source, destination, node_by_pgid)
+    return _find_owner_by_port(source[1], destination[1], node_by_pgid)
 
 
 def has_connection(pid: int, source_port: int, destination_port: int | None = None) -> bool:
@@ -52,29 +54,31 @@ def has_connection(pid: int, source_port: int, destination_port: int | None = No
 
 
 def _find_owner_by_inode(
-    source: TcpAddress, destination: TcpAddress, groups: Mapping[int, NodeId]
-) -> NodeId | Outsider:
+    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
+) -> NodeId | NonNodeOwner:
     found = find_tcp_socket(source, destination)
     if found is None:
-        return Outsider.UNKNOWN
-    for pid, server in _list_server_processes(groups):
+        return NonNodeOwner.UNKNOWN
+    for pid, node in _list_node_processes(node_by_pgid):
         if has_socket_inode(pid, found.inode):
-            return server
-    # A server that closed the socket during the search must not pass as a client, which no partition blocks.
+            return node
+    # A node that closed the socket during the search must not pass as a client, which no partition blocks.
     if find_tcp_socket(source, destination) != found:
-        return Outsider.UNKNOWN
-    return Outsider.CLIENT if found.uid == os.geteuid() else Outsider.OTHER_USER
+        return NonNodeOwner.UNKNOWN
+    return NonNodeOwner.CLIENT if found.uid == os.geteuid() else NonNodeOwner.OTHER_USER
 
 
-def _find_owner_by_port(source_port: int, destination_port: int, groups: Mapping[int, NodeId]) -> NodeId | Outsider:
-    for pid, server in _list_server_processes(groups):
+def _find_owner_by_port(
+    source_port: int, destination_port: int, node_by_pgid: Mapping[int, NodeId]
+) -> NodeId | NonNodeOwner:
+    for pid, node in _list_node_processes(node_by_pgid):
         if has_connection(pid, source_port, destination_port):
-            return server
+            return node
     # Listing the sockets of the whole system needs root on macOS. A client is most likely a recent process.
     for pid in reversed(psutil.pids()):
         if _is_same_user(pid) and has_connection(pid, source_port, destination_port):
-            return Outsider.CLIENT
-    return Outsider.UNKNOWN
+            return NonNodeOwner.CLIENT
+    return NonNodeOwner.UNKNOWN
 
 
 def _is_same_user(pid: int) -> bool:
@@ -84,8 +88,8 @@ def _is_same_user(pid: int) -> bool:
         return False
 
 
-def _list_server_processes(groups: Mapping[int, NodeId]) -> Iterator[tuple[int, NodeId]]:
-    """Yield each server process with its server, starting with those that are cheapest to find."""
-    yield from groups.items()  # a group's ID is the PID of its leader
-    for group, tree in find_trees(groups).items():
-        yield from ((process.pid, groups[group]) for process in tree if process.pid != group)
+def _list_node_processes(node_by_pgid: Mapping[int, NodeId]) -> Iterator[tuple[int, NodeId]]:
+    """Yield (PID, node) for every process of every node, starting with those that are cheapest to find."""
+    yield from node_by_pgid.items()  # a group's ID is the PID of its leader
+    for pgid, tree in find_trees(node_by_pgid).items():
+        yield from ((process.pid, node_by_pgid[pgid]) for process in tree if process.pid != pgid)

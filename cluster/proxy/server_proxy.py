@@ -28,7 +28,7 @@ from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan
 from cluster.proxy.delay_queue import WAITING_BYTES_MAX
 from cluster.proxy.links import CLIENT, Link, LinkCounters, LinkTable, Partitions
-from cluster.proxy.owners import Outsider, find_owner
+from cluster.proxy.owners import NonNodeOwner, find_owner
 from cluster.proxy.relay import RelayEnd, reset_on_close
 from cluster.proxy.server_connection import ServerConnection
 from cluster.runtime.platform.socket_owners import TcpAddress
@@ -181,14 +181,14 @@ class ServerProxy:
     async def _admit(self, accepted: socket.socket, source: TcpAddress, route: _Route) -> None:
         """Identify the caller of an accepted connection, and then relay or refuse the connection."""
         owner = await self._find_owner(source, route)
-        if owner is Outsider.UNKNOWN:
+        if owner is NonNodeOwner.UNKNOWN:
             await self._deliver_unidentified(accepted, route)
             return
         self._unidentified.remove(accepted)
-        if owner is Outsider.OTHER_USER:
+        if owner is NonNodeOwner.OTHER_USER:
             self._refuse(accepted, Refusal.OTHER_USER)
             return
-        links = self._links_between(CLIENT if owner is Outsider.CLIENT else owner, route.server)
+        links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route.server)
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
             self._refuse(accepted, Refusal.CONNECTION_LIMIT)
             return
@@ -234,15 +234,15 @@ class ServerProxy:
         with accepted:
             reset_on_close(accepted)
 
-    async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | Outsider:
+    async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | NonNodeOwner:
         """Identify the caller of a connection, in a thread. Repeat the lookup if it may have missed a new server."""
         while True:
             groups = self._groups
             try:
                 owner = await asyncio.to_thread(find_owner, source, (_HOST, route.port), groups)
             except OSError:  # out of descriptors
-                return Outsider.UNKNOWN
-            if groups is self._groups or not isinstance(owner, Outsider):
+                return NonNodeOwner.UNKNOWN
+            if groups is self._groups or not isinstance(owner, NonNodeOwner):
                 return owner
 
     async def _identify_again(self, connection: ServerConnection) -> None:
@@ -251,7 +251,7 @@ class ServerProxy:
             return
         source, route = self._connections[connection]
         owner = await self._find_owner(source, route)
-        if not isinstance(owner, Outsider) and connection in self._connections:
+        if not isinstance(owner, NonNodeOwner) and connection in self._connections:
             connection.reassign_links(self._links_between(owner, route.server))
 
     def _links_between(self, caller: NodeId, server: NodeId) -> tuple[Link, Link]:

@@ -2,6 +2,9 @@
 
 The history uses Jepsen's record kinds: `invoke`, followed by `ok`, `fail` (no effect) or `info` (unknown outcome).
 
+At the supervisor's request, the client also runs an operator's `put` or `get` command, or reads back its acknowledged
+writes to find any that the cluster has lost.
+
 Invariants:
 - Operations are scheduled at a fixed rate. If the cluster is slow, those that cannot start on time are skipped.
 - After an operation with an unknown outcome, the client continues under a new process number in the history, because
@@ -70,9 +73,9 @@ class Client:
         self._link = link
         while True:
             await self._pace.wait()
-            await self._run_operation(self._chooser.next(now_us(), self._pace.rate))
+            await self._run_workload_operation(self._chooser.next(now_us(), self._pace.rate))
 
-    async def _run_operation(self, chosen: ChosenOperation) -> None:
+    async def _run_workload_operation(self, chosen: ChosenOperation) -> None:
         """Run one operation, and send its invocation and completion records to the supervisor."""
         began_us = loop_time_us()
         self._send_history_line(
@@ -129,11 +132,11 @@ class Client:
                 self._router.update_members(members, voters)
                 self._operator_router.update_members(members, voters)
             case VerifyAckedWrites(request=request):
-                self._tasks.create_task(self._count_acknowledged(request))
+                self._tasks.create_task(self._report_lost_writes(request))
             case RunOperation():
-                self._tasks.create_task(self._run_once(message))
+                self._tasks.create_task(self._run_operator_command(message))
 
-    async def _count_acknowledged(self, request: int) -> None:
+    async def _report_lost_writes(self, request_id: int) -> None:
         """Read the keys that only this client writes, and report the number of lost writes to the supervisor.
 
         If the keys cannot be read in `_SCAN_ATTEMPTS` attempts, the report is marked as incomplete.
@@ -147,7 +150,7 @@ class Client:
                 count = acknowledged.compare(reply.items)
                 self._link.send(
                     AckedWritesResult(
-                        request,
+                        request_id,
                         acknowledged.total,
                         count.lost_slots,
                         count.examples,
@@ -157,9 +160,9 @@ class Client:
                 )
                 return
             await asyncio.sleep(_SCAN_RETRY_DELAY_S)
-        self._link.send(AckedWritesResult(request, acknowledged.total, 0, (), complete=False))
+        self._link.send(AckedWritesResult(request_id, acknowledged.total, 0, (), complete=False))
 
-    async def _run_once(self, message: RunOperation) -> None:
+    async def _run_operator_command(self, message: RunOperation) -> None:
         """Run an operator's `put` or `get`, and send the result to the supervisor."""
         operation = Put(message.key, message.value) if message.verb == "put" else Get(message.key, message.mode)
         if reason := validation_error(operation):

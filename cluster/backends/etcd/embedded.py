@@ -54,7 +54,7 @@ from cluster.telemetry.roster import build_roster
 from cluster.telemetry.specs import NodeSpec
 from cluster.workload.run_clock import to_run_time_us
 
-# Every backend module defines the following five constants (see `cluster.backends.group.Kind`).
+# Every backend module defines the following five constants (see `cluster.backends.group.BackendModule`).
 REQUIRED_PACKAGES = ("aetcd",)  # a gRPC client, needed only if the user replaces this cluster with an external etcd
 # Imported before the processes are forked. aetcd is left out, because gRPC is not fork-safe.
 PRELOAD_MODULES = ("cluster.node.process", "cluster.backends.etcd.raft_client")
@@ -108,8 +108,8 @@ class RaftGroup(Group):
     def close(self) -> None:
         self._collector.close()
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the launch parameters for a node's next process, which reuses its data directory. `urls` is unused."""
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+        """Return the launch parameters for a node's next process, which reuses its data directory."""
         node = self._node_of_process[name]
         epoch = self._processes.begin_epoch(node)
         data_dir = self._spec.folder / name

@@ -5,7 +5,7 @@ Invariants:
 - Members listen on loopback only, without authentication. Any local user can connect during the run.
 - The leader is identified by polling the status of each running member five times per second.
 - etcd has no fault injection of its own. To inject link faults, the incident runner puts proxies between the members,
-  and passes the proxies' URLs to `launch`.
+  and passes the proxies' URLs to `build_launch`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.processes.environment import exec_server
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
+# The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES = ("aetcd",)
 PRELOAD_MODULES: tuple[str, ...] = ()  # gRPC must not be loaded before a fork
 URL_FORMAT = ETCD
@@ -88,13 +88,15 @@ class EtcdGroup(Group):
         self.urls = tuple(f"etcd://127.0.0.1:{port}" for port in self._ports.values())
         self.peers = self._peer_listen_urls if count > 1 else ()
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the launch command of the member `name`.
 
-        `urls` are the peer URLs to advertise, one for each member of the cluster. By default, members connect to each
+        `peer_urls` are the URLs to advertise, one for each member of the cluster. By default, members connect to each
         other directly.
         """
-        peers = dict(zip(self._spec.names, urls if self.peers and urls else self._peer_listen_urls, strict=True))
+        peers = dict(
+            zip(self._spec.names, peer_urls if self.peers and peer_urls else self._peer_listen_urls, strict=True)
+        )
         client = f"http://127.0.0.1:{self._ports[name]}"
         heartbeat_ms = heartbeat_interval_ms(self._spec)
         argv = (

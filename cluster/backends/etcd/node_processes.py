@@ -23,7 +23,7 @@ class NodeProcesses:
         self._serving: set[NodeId] = set()
 
     def epoch(self, name: str) -> int:
-        """Return how many times the node has been launched. This number identifies its newest process."""
+        """Return how many times the node has been launched. This *epoch* identifies its newest process."""
         return self._epochs[name]
 
     def begin_epoch(self, node: NodeId) -> int:

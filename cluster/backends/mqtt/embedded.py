@@ -17,7 +17,7 @@ from cluster.backends.address import MQTT
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.workload.run_clock import loop_with_lab_clock
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
+# The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES = ("aiomqtt", "amqtt")
 PRELOAD_MODULES = ("cluster.backends.mqtt.client",)
 URL_FORMAT = MQTT
@@ -49,7 +49,7 @@ class AmqttGroup(Group):
         self._servers = servers
         self.urls = tuple(server.url for server in servers.values())
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         return Launch(_BROKER_ENTRY_POINT, msgspec.msgpack.encode(self._servers[name]))
 
     async def wait_ready(self, name: str) -> None:

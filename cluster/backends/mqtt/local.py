@@ -1,5 +1,8 @@
 """Runs the locally installed mosquitto in place of the built-in amqtt broker (`--backend mqtt=mosquitto`).
 
+The module implements `cluster.backends.group.BackendModule`, and shares its constants with the built-in broker. The
+incident runner calls `prepare` once. It then forks one process per broker, which calls `serve`.
+
 Invariants:
 - Configuration files are readable only by their owner, and mosquitto's password file holds only a hash.
 - Persistent sessions survive a graceful broker restart, but not a kill.
@@ -57,7 +60,7 @@ class MosquittoGroup(Group):
         self._argv = argv
         self.urls = tuple(server.url for server in servers.values())
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         return Launch(_BROKER_ENTRY_POINT, msgspec.msgpack.encode(self._argv[name]))
 
     async def wait_ready(self, name: str) -> None:
@@ -98,9 +101,9 @@ def _write_configuration(folder: Path, server: Server) -> Path:
 
 
 def _user_config_lines() -> tuple[str, ...]:
-    """Return the configuration lines that keep mosquitto running as root, if root starts it.
+    """Return `user root` if this process runs as root, and otherwise no lines.
 
-    By default it switches to another user, who cannot read its directory.
+    Without that line, mosquitto would switch to another user, who cannot read the broker's private directory.
     """
     return ("user root",) if os.geteuid() == 0 else ()
 
@@ -118,6 +121,6 @@ def _write_private_file(path: Path, text: str) -> None:
 
 
 def serve(payload: bytes) -> None:
-    """Exec mosquitto in this forked process. The parent-death signal survives the exec."""
+    """Replace this process with mosquitto. `payload` is the command line, encoded with MessagePack."""
     argv = msgspec.msgpack.decode(payload, type=tuple[str, ...])
-    exec_server(argv)
+    exec_server(argv)  # the parent-death signal survives the exec

@@ -22,7 +22,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
 from cluster.processes.valkey import find_embedded_valkey
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
+# The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES = ("redis",)
 PRELOAD_MODULES = ("cluster.backends.redis.client",)  # the import takes about 250 ms
 URL_FORMAT = REDIS
@@ -66,11 +66,11 @@ class ValkeyGroup(Group):
         self._servers = servers
         self.urls = tuple(server.url for server in servers.values())
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return a server's launch parameters, without starting it. A replica connects to `urls[0]` if it is given."""
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+        """Return a server's launch parameters. A replica connects to `peer_urls[0]` if it is given."""
         server = self._servers[name]
-        if server.primary and urls:
-            server = msgspec.structs.replace(server, primary=urls[0])
+        if server.primary and peer_urls:
+            server = msgspec.structs.replace(server, primary=peer_urls[0])
         return Launch(_SERVER_ENTRY_POINT, msgspec.msgpack.encode(server))
 
     async def wait_ready(self, name: str) -> None:

@@ -11,7 +11,7 @@ from cluster.backends.group import GroupSpec, Trace
 from cluster.backends.redis import embedded
 from cluster.core.errors import EnvironmentFailed
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
+# The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES = embedded.REQUIRED_PACKAGES
 PRELOAD_MODULES = embedded.PRELOAD_MODULES
 URL_FORMAT = embedded.URL_FORMAT

@@ -43,7 +43,7 @@ from cluster.faults.plan import FaultPlan, LinkFault, compose
 from cluster.net.connection import CallbackConnection
 from cluster.processes.zygote import Exited, Report
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
+# The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES: tuple[str, ...] = ()
 PRELOAD_MODULES = ("cluster.backends.ringstore.process", "cluster.backends.ringstore.client")
 URL_FORMAT = None  # no external server can replace this backend
@@ -106,7 +106,7 @@ class StoreGroup(Group):
         for connection in list(self._node_by_connection):
             connection.abort()
 
-    def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start or restart a node."""
         layout = self._layout
         self._start_counts[name] += 1

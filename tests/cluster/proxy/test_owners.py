@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from cluster.proxy import owners
-from cluster.proxy.owners import Outsider, find_owner
+from cluster.proxy.owners import NonNodeOwner, find_owner
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.proxy.network import process_group_holding
 
@@ -49,7 +49,7 @@ def test_socket_is_attributed_to_the_server(destination: tuple[str, int], holder
         process_group_holding(caller, SCRIPTS[holder]) as group,
     ):
         assert find_owner(caller.getsockname(), destination, {other_group: "n1", group: "n2"}) == "n2"
-        assert find_owner(caller.getsockname(), destination, {other_group: "n1"}) is Outsider.CLIENT
+        assert find_owner(caller.getsockname(), destination, {other_group: "n1"}) is NonNodeOwner.CLIENT
 
 
 @pytest.mark.usefixtures("lookup")
@@ -69,4 +69,4 @@ def test_socket_closed_during_the_search_is_not_taken_for_a_client(
 ) -> None:
     with socket.create_connection(destination) as caller:
         monkeypatch.setattr(owners, "has_socket_inode", lambda _pid, _inode: caller.close())
-        assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is Outsider.UNKNOWN
+        assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is NonNodeOwner.UNKNOWN
