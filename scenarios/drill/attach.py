@@ -119,6 +119,8 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
 
 class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
+    """The server's end of the connection to one instructor or observer."""
+
     def __init__(self, server: DrillAttachServer) -> None:
         super().__init__(FROM_CLIENT)
         self._server = server
@@ -184,7 +186,7 @@ class RunningDrill(msgspec.Struct, frozen=True, order=True):
 
 
 def list_running_drills() -> list[RunningDrill]:
-    """Return this user's running drills, ordered by pid. Raises `EnvironmentFailed` if they cannot be listed."""
+    """Return this user's running drills, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
     found = match_named_sockets(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number))
     return sorted({RunningDrill(int(pid), int(seed)) for pid, seed in found})

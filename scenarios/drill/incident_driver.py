@@ -237,7 +237,7 @@ class IncidentDriver:
         return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
 
     async def _run_incident(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
-        """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
+        """Run the incident once. If `monitored` is false, the trainee sees none of its records or alerts."""
         self._journal.batch_began_monotonic_s = time.monotonic()
         self._monitor.reset()
         self._observer = RunObserver(self._spec)

@@ -39,7 +39,7 @@ class ResponseTimes(msgspec.Struct, frozen=True):
         page_s: From the start of the drill to the first page.
         acknowledge_s: From the page to the acknowledgement.
         diagnose_s: From the acknowledgement to the correct diagnosis. Without an acknowledgement, from the page.
-        recover_s: From the page to recovery.
+        recover_s: From the page to the change that restored the service.
         severity_s: From the page until the trainee first set the severity.
         update_s: From the page to the first status update.
     """

@@ -118,7 +118,7 @@ class DrillView(ModeView, frozen=True):
     release_ids: dict[str, str] = {}  # `Change.text` -> the ID of the release
 
     recovered: bool = False  # enough consecutive batches were clean
-    has_accepted_resolve: bool = False  # if so, the drill ends once `recovered` is true as well
+    has_accepted_resolve: bool = False  # `resolve` was accepted; the drill ends once `recovered` is true as well
     needs_unmitigated_rerun: bool = False  # an extra batch will run at the end without mitigations, for comparison
     is_rerunning_unmitigated: bool = False
     failure: str = ""  # why the drill ended early; "" if it did not
