@@ -103,7 +103,11 @@ class LinkFaults:
         if not is_start:
             self._log.confirm_end(step, injector, at_us)
         elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
-            self._call_later(step.undone_after_ms, lambda: self.end(step))
+            self._call_later(step.undone_after_ms, lambda: self._expire(step))
+
+    def _expire(self, step: FaultStep) -> None:
+        """End a fault whose duration has elapsed."""
+        self.end(step)
 
     def end(self, step: FaultStep) -> bool:
         """End a fault. Return False if it had already ended."""
