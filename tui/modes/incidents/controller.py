@@ -261,8 +261,10 @@ class IncidentController(Controller):
         from tui.modes.incidents.panes import broken, differences, fixed, scrolling
 
         rows = {BROKEN: broken.rows, FIXED: fixed.rows, "differences": differences.rows}[name]
+        # The furthest offset that this key can reach. It is at least 1, to find out whether the pane scrolls at all.
+        limit = max(1, ui.scroll, ui.scroll + row_count)
         last = scrolling.find_last_offset(
-            lambda at: rows(self._view, at, sizes[0].content_width, sizes[0].content_height), ui
+            lambda at: rows(self._view, at, sizes[0].content_width, sizes[0].content_height), ui, limit
         )
         offset = min(max(0, min(ui.scroll, last) + row_count), last)
         self._store.dispatch(r.Scrolled(offset - ui.scroll))

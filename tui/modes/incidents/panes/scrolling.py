@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from tui.state import Row, UiState
 
 OFFSET_MAX = 100_000  # an offset beyond the end of any table
+TYPICAL_OFFSET_MAX = 127  # an offset beyond the end of most tables
 
 
 def first_visible_row(ui: UiState, hidden_count: int) -> int:
@@ -33,13 +34,21 @@ def describe_hidden_rows(ui: UiState, hidden_count: int) -> str:
     return f"… {', '.join(counts)}: ↑ ↓ to scroll"
 
 
-def find_last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
-    """Return the scroll offset at which a pane shows its last row, or 0 if the pane does not scroll.
+def find_last_offset(render: Callable[[UiState], list[Row]], ui: UiState, limit: int) -> int:
+    """Return the scroll offset at which a pane shows its last row, or `limit` if that is lower.
 
-    `render` draws the pane for a UI state. The offset is found by rendering, because only the output shows whether the
-    pane is currently a scrollable table or a diagram.
+    Return 0 if the pane does not scroll. `render` draws the pane for a UI state. The offset is found by rendering,
+    because only the output shows whether the pane is currently a scrollable table or a diagram.
     """
     end = render(replace(ui, scroll=OFFSET_MAX))
-    if render(replace(ui, scroll=0)) == end:
-        return 0
-    return bisect_left(range(OFFSET_MAX), True, key=lambda offset: render(replace(ui, scroll=offset)) == end)
+
+    def is_at_end(offset: int) -> bool:
+        return render(replace(ui, scroll=offset)) == end
+
+    low, high = 0, min(limit, OFFSET_MAX)
+    # Rendering is expensive, so try the common cases before bisecting: the table extends to the limit, it is already
+    # scrolled to its end (two probes), or it is short.
+    for probe in (high - 1, ui.scroll, ui.scroll - 1, TYPICAL_OFFSET_MAX):
+        if low <= probe < high:
+            low, high = (low, probe) if is_at_end(probe) else (probe + 1, high)
+    return bisect_left(range(high), True, lo=low, key=is_at_end)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import product
 
 import pytest
 from msgspec.structs import replace
@@ -14,9 +15,10 @@ from tests.marks import exhaustive_except
 from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
-from tui.modes.incidents.panes import broken, differences
+from tui.modes.incidents.panes import broken, differences, scrolling
 from tui.modes.incidents.state import DIFFERENCES_PANE, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
+from tui.state import Row, UiState
 
 ROWS = 40
 
@@ -64,3 +66,41 @@ def test_arrows_select_a_process_if_the_zoomed_table_fits() -> None:
     bench = Bench(pair(3, {side: set() for side in VARIANTS})).press("z")
     process = bench.ui.mode_state(IncidentState).process
     assert bench.press("down").ui.mode_state(IncidentState).process != process
+
+
+@pytest.mark.parametrize("last", [0, 1, 2, 25, 127, 128, 2_000])
+def test_last_offset_is_exact_up_to_the_limit(last: int) -> None:
+    def render(ui: UiState) -> list[Row]:
+        return [((scrolling.describe_hidden_rows(ui, last), "dim"),)]
+
+    offsets = {0, 1, 10, max(0, last - 1), last, last + 1, last + 10, 2 * scrolling.OFFSET_MAX}
+    for scroll, limit in product(offsets, offsets):
+        assert scrolling.find_last_offset(render, UiState(zoom=True, scroll=scroll), limit) == min(last, limit)
+
+
+@pytest.mark.parametrize(
+    ("earlier_keys", "key", "renders"),
+    [
+        ((), "down", 2),
+        ((), "pagedown", 2),
+        ((), "up", 2),
+        ((), "end", 11),
+        (("end",), "up", 2),
+        (("end",), "down", 3),
+        (("end",), "end", 4),
+    ],
+)
+def test_scroll_key_needs_few_renders(
+    earlier_keys: tuple[str, ...], key: str, renders: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bench = zoomed("table").press(*earlier_keys)
+    render = broken.rows
+    offsets = []
+
+    def counting_render(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+        offsets.append(ui.scroll)
+        return render(view, ui, width, height)
+
+    monkeypatch.setattr(broken, "rows", counting_render)
+    bench.press(key)
+    assert len(offsets) == renders
