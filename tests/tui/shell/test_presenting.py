@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import math
+
 import pytest
+from textual.notifications import Notification
 from textual.widgets._toast import Toast
 
 from tests.marks import exhaustive_except
@@ -11,6 +14,12 @@ from tests.tui.builders import MODES
 from tests.tui.running_app import dashboard, painted, text_of
 from tui.app import FaultlineApp
 from tui.widgets.rows import RowPane
+
+
+@pytest.fixture(autouse=True)
+def toasts_never_expire(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep toasts on screen however long painting takes. Textual expires them by the wall clock."""
+    monkeypatch.setattr(Notification, "time_left", math.inf)
 
 
 def shown(app: FaultlineApp) -> str:
@@ -57,6 +66,7 @@ async def test_the_second_of_two_toasts_is_not_pushed_out_by_the_first() -> None
             app.show_toast("trace/w2 is kept as evidence")
             await painted(pilot)
             above = app.screen.query_one("#narrator").region.y
-            assert max(toast.region.bottom for toast in app.screen.query(Toast)) <= above, length
+            first, second = app.screen.query(Toast)
+            assert max(first.region.bottom, second.region.bottom) <= above, length
             app.clear_notifications()
             await painted(pilot)
