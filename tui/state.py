@@ -67,7 +67,8 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        kind: The key of the prompt's handler in `Controller.prompts`. It also determines `is_line`.
+        kind: The name of the prompt's handler in `Controller.prompts`. By convention, a prompt for a line of text is
+            named "/" or ends in ":", such as "write:". Any other prompt takes a single key.
         value: The text entered so far.
         preview: The effect of the current input, or its possible completions.
         caret_index: The caret's index in `value`, or -1 for the end.
@@ -84,7 +85,7 @@ class Prompt(msgspec.Struct, frozen=True):
 
     @property
     def is_line(self) -> bool:
-        """Whether the prompt takes a line of text instead of a single key: its kind is "/" or ends in ":"."""
+        """Whether the prompt takes a line of text instead of a single key."""
         return self.kind == "/" or self.kind.endswith(":")
 
     @property
@@ -125,19 +126,24 @@ class UiState(msgspec.Struct, frozen=True):
             in other panes.
         zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
+        filter: The text by which the user filters rows, or "".
+        prompt: The open prompt, if any.
         armed: Whether keys may inject faults. The user turns this off as a safety lock.
         observer: Whether this client is read-only.
+        ascii: Whether to draw with ASCII characters only.
+        colour: Whether to use colors.
         presenting: Whether the dashboard is laid out for showing to an audience.
-        recent_keys: The latest key presses with their labels, which are shown while `presenting` is set.
-        session_label: "LIVE" or "REPLAY".
+        pressed: The latest key presses with their labels, which are shown while `presenting` is set.
+        mode: The title bar's label for the data source, "LIVE" or "REPLAY". (`screen` selects the feature.)
         speed: The speed of a replay.
         paused: Whether a replay is paused.
         status: The last command and its response.
         has_lab: Whether the session has a lab or a recording of one.
-        pending_badge: The title bar's label for background work that waits for the user, or "".
+        waiting: The title bar's label for background work that waits for the user, or "".
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
-        mode_states: At most one instance of each `ModeState` subclass.
+        tabs: The tabs in the title bar.
+        records: The state of each mode that has changed its defaults. Read it with `mode_state`.
     """
 
     screen: str = HOME_SCREEN

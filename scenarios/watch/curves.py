@@ -1,4 +1,8 @@
-"""Adds a batch of records to the curves of a `RunView`, such as a queue's length over time."""
+"""Updates the curves of an incident run, such as a queue's length over time.
+
+The input is a batch of *records*, the JSON lines that the run's processes write. The output is a new `RunView`, the
+immutable snapshot that the dashboard draws.
+"""
 
 from __future__ import annotations
 

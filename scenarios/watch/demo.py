@@ -39,7 +39,7 @@ def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
     titles = [counter.title for counter in run.view_spec.counters]
     if definition.dashboard_counter not in titles:
         return None
-    found = _NUMBER.match(format_cell(run.counters[titles.index(definition.dashboard_counter)].value_to_rate))
+    found = _NUMBER.match(format_cell(run.counters[titles.index(definition.dashboard_counter)].rated_value))
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 

@@ -1,7 +1,11 @@
 """Compares the broken and fixed runs of an incident, and reports what the fix changed.
 
-The result covers the runs' settings, violations, counters and tables. For example: with `fencing` off → on, violations
-went 10 → 0, and ten orders were charged 2 → 1 times.
+Besides its settings and violations, each run has the values that the incident spec defines for display:
+- A *table*, for example with one row per order and a column "charges".
+- *Counters*: single values for the whole run. A counter is a number, or a text such as "12 s to converge".
+
+Each value has a *rating*: bad, neutral or good. An example result: with `fencing` off → on, violations went 10 → 0, and
+the charges of ten orders went 2 (bad) → 1.
 """
 
 from __future__ import annotations
@@ -35,9 +39,11 @@ class Differences(msgspec.Struct, frozen=True):
     """What changed between the broken and the fixed run.
 
     Attributes:
-        title, columns, rows: The summary of the two tables (see `table_summary`).
-        table_row_count: The number of table rows, including those that the summary omits.
-        counters: The violation count, followed by the counters that differ, by title.
+        title: The title of the runs' table.
+        columns: The titles of the table columns to show.
+        rows: The table rows that the fix improved. Rows that changed in the same way are merged into one.
+        table_row_count: The number of table rows, improved or not.
+        counters: Maps the title of each counter that differs to its change. The first entry is always "violations".
         settings: The settings that differ, as (broken value, fixed value).
         violations_by_rule: The number of violations of each rule, such as "duplicate charge".
         sufficient_settings: The settings that are known to be a sufficient fix.
@@ -107,29 +113,29 @@ def _compare_violation_counts(pair: RunPair) -> Change:
 
 def _compare_counters(pair: RunPair) -> dict[str, Change]:
     """Return the counters that differ between the runs, starting with those whose rating changed."""
+    # A counter with stages shows a progress text, such as "12 s to converge". Report it only if both runs have a text
+    # and the fixed run's is no worse.
     changes = {
         counter.title: pair.build_change(
-            *(RatedValue(format_cell(cell.value), rate_value(counter, cell.value_to_rate)) for cell in (broken, fixed))
+            *(RatedValue(format_cell(cell.value), rate_value(counter, cell.rated_value)) for cell in (broken, fixed))
         )
         for counter, broken, fixed in zip(
             pair.broken.view_spec.counters, pair.broken.counters, pair.fixed.counters, strict=False
         )
-        if broken.value != fixed.value and not _is_uninformative_stage(counter, broken, fixed)
+        if broken.value != fixed.value and not (counter.stages and _is_missing_or_worse(counter, broken, fixed))
     }
     return dict(sorted(changes.items(), key=lambda item: item[1].broken.rating == item[1].fixed.rating))
 
 
-def _is_uninformative_stage(counter: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether a counter shows a stage, such as "paid", that is empty in either run or worse in the fixed one."""
-    if not counter.stages:
-        return False
+def _is_missing_or_worse(counter: Column, broken: Cell, fixed: Cell) -> bool:
+    """Return whether a counter is empty in either run, or has a lower rating in the fixed run."""
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
-    return rate_value(counter, fixed.value_to_rate) < rate_value(counter, broken.value_to_rate)
+    return rate_value(counter, fixed.rated_value) < rate_value(counter, broken.rated_value)
 
 
 def _compare_final_texts(pair: RunPair) -> FinalTexts | None:
-    """Return the editors' final texts, or None if the view shows no texts or they are all equal."""
+    """Return the editors' final texts, or None if the incident has no editors or they are all equal."""
     if not pair.broken.view_spec.diff_column or pair.broken.view_spec != pair.fixed.view_spec:
         return None
     columns = pair.broken.view_spec.columns

@@ -1,7 +1,7 @@
 """Rates the values of an incident run as good, neutral or bad.
 
-The incident spec gives a column or counter conditions such as `bad = "> 1"`. Ratings only highlight values in the
-dashboard; they do not decide the verdict.
+A value is a table cell or a *counter*, a single value for the whole run. The incident spec gives each column and
+counter conditions such as `bad = "> 1"`. Ratings only highlight values in the dashboard, and never decide the verdict.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ def rate_cell(run: RunView, row_name: str, column_index: int) -> Rating:
     if column.same_as:
         other = cells.get([candidate.title for candidate in run.view_spec.columns].index(column.same_as))
         if other is not None:
-            return Rating.GOOD if cells[column_index].value_to_rate == other.value_to_rate else Rating.BAD
-    return rate_value(column, cells[column_index].value_to_rate)
+            return Rating.GOOD if cells[column_index].rated_value == other.rated_value else Rating.BAD
+    return rate_value(column, cells[column_index].rated_value)
 
 
 def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[CellRef]:
@@ -58,6 +58,6 @@ def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[CellRef]:
         | {
             CellRef(COUNTER_ROW, i)
             for i, (counter, *both) in enumerate(counters)
-            if all(rate_value(counter, cell.value_to_rate) is Rating.BAD for cell in both)
+            if all(rate_value(counter, cell.rated_value) is Rating.BAD for cell in both)
         }
     )

@@ -2,7 +2,8 @@
 
 The run's processes write *records*, which are JSON lines, and `scenarios.watch.reducer` builds snapshots from them. The
 incident spec defines what a snapshot shows: a table (for example with one row per order), counters (single values for
-the whole run) and curves (values over time).
+the whole run) and curves (values over time). The spec can also *rate* a value as good or bad, for example with
+`bad = "> 1"`. The dashboard's timeline shows a *mark* at the time of each notable record.
 
 Invariants:
 - The same records produce the same snapshot, however their files are interleaved.
@@ -47,8 +48,8 @@ class Cell(msgspec.Struct, frozen=True):
     status_code: str | None = None
 
     @property
-    def value_to_rate(self) -> Any:
-        """The value that decides whether the cell is good or bad: `status_code` if it is set, else `value`."""
+    def rated_value(self) -> Any:
+        """The value on which the cell's rating is based: `status_code` if it is set, else `value`."""
         return self.value if self.status_code is None else self.status_code
 
 
@@ -168,7 +169,7 @@ class RunView(msgspec.Struct, frozen=True):
     # Table, counters and curves
     rows: dict[str, dict[int, Cell]] = {}  # row name -> column index -> cell
     omitted_rows: int = 0
-    # For the reducer: history file -> index of a request that has no outcome yet -> the request's row.
+    # Not displayed. Lets the reducer put a response in its request's row: history file -> request index -> row name.
     open_requests: dict[str, dict[int, str]] = {}
     counters: tuple[Cell, ...] = ()
     curves: tuple[tuple[Sample, ...], ...] = ()  # each in time order
@@ -177,7 +178,7 @@ class RunView(msgspec.Struct, frozen=True):
     record_counts: dict[RecordKey, int] = {}
     first_record_ns: dict[RecordKey, int] = {}
     timeline_slots: dict[RecordKey, tuple[int, ...]] = {}  # the times of the marks, in units of `TIMELINE_SLOT_NS`
-    # For the reducer: the row name and text that each source wrote last. A repeat gets no mark.
+    # Not displayed. Lets the reducer omit marks for repeated values: the (row name, text) that each source wrote last.
     previous_values: dict[ValueSource, tuple[str, str]] = {}
     trace_events: tuple[TraceEvent, ...] = ()  # the most recent ones
     # The times at which the vulnerable window, the period in which a fault causes violations, opened and closed.
@@ -190,8 +191,9 @@ class RunView(msgspec.Struct, frozen=True):
     lost_reason: str = ""  # why the run ended without a verdict
     pending_faults: tuple[PendingFault, ...] = ()
     answers: tuple[str, ...] = ()  # what the user chose for earlier pending faults
-    frozen_ns: int = 0  # 0 unless the run is frozen
-    bad_in_both: frozenset[CellRef] = frozenset()  # bad in both the broken and the fixed run, once they are compared
+    frozen_ns: int = 0  # how long the current freeze has lasted, or 0
+    # The cells and counters that are rated bad in both the broken and the fixed run. Set when the runs are compared.
+    bad_in_both: frozenset[CellRef] = frozenset()
 
     @property
     def is_over(self) -> bool:

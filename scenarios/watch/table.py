@@ -1,7 +1,8 @@
-"""Applies a batch of records to the table and counters of a `RunView`.
+"""Applies a batch of records to the table and counters of a `RunView`, the immutable snapshot of an incident run.
 
-For example, a `charged` record adds 1 to the "charges" cell in its order's row, and to the counter of all charges. A
-record that updates a cell or a counter may also get a mark on the timeline.
+A *record* is a JSON line that one of the run's processes wrote, and a *counter* is a single value for the whole run.
+For example, a "charged" record adds 1 to the "charges" cell in its order's row, and to the counter of all charges. A
+record that updates a cell or a counter may also get a mark on the dashboard's timeline.
 """
 
 from __future__ import annotations

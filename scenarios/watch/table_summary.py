@@ -1,9 +1,11 @@
 """Reduces the tables of a broken and a fixed run to a few summary rows, such as "ten orders: charges 2 → 1".
 
-A cell *improved* if its `Rating` is higher in the fixed run. The summary is built in three steps:
+Each cell has a *rating*: bad, neutral or good. A cell *improved* if its rating is better in the fixed run. The summary
+is built in four steps:
 1. Keep the columns in which some cell improved and none got worse.
 2. Keep the table rows that improved in one of those columns.
-3. Merge the table rows that changed in the same way into one `SummaryRow`.
+3. Merge the table rows that have the same ratings and numbers into one `SummaryRow`.
+4. If that leaves more than `SUMMARY_ROWS_MAX`, also merge across numbers: "4 → 1" and "12 → 1" become "4 to 12 → 1".
 """
 
 from __future__ import annotations
@@ -20,11 +22,11 @@ from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_pair import Change, RatedValue, RunPair
 from scenarios.watch.run_view import RunView
 
-SUMMARY_ROWS_MAX = 5  # with more summary rows than this, those that differ only in their numbers are merged too
+SUMMARY_ROWS_MAX = 5
 
 
 class SummaryRow(msgspec.Struct, frozen=True):
-    """A group of table rows that changed in the same way.
+    """One or more table rows, merged into one line of the summary.
 
     Attributes:
         names: The names of the table rows, such as order IDs.
@@ -88,7 +90,7 @@ def _with_reference_columns(columns: Sequence[Column], indexes: Sequence[int]) -
 
 
 def _group_rows(pair: RunPair, row_names: list[str], column_indexes: list[int]) -> list[SummaryRow]:
-    """Group the table rows whose cells have the same ratings and counts. A group shows the texts of its first row."""
+    """Group the table rows whose cells have the same ratings and numbers. A group shows the texts of its first row."""
     groups: dict[Hashable, SummaryRow] = {}
     for name in row_names:
         changes = tuple(pair.build_change(*(_rated_cell(run, name, i) for run in pair)) for i in column_indexes)
@@ -104,7 +106,12 @@ def _rated_cell(run: RunView, row_name: str, column_index: int) -> RatedValue:
 
 
 def _grouping_key(value: RatedValue) -> Hashable:
-    """Return a value's rating, and its text if that is empty or a positive count. Other texts all have one key."""
+    """Return a key that is equal for values whose rows can be merged.
+
+    The numbers "2" and "3" have different keys. Free texts with the same rating, such as two IDs, share a key, because
+    otherwise every row would be a group of its own.
+    """
+    # An empty cell keeps its own key. "0" is treated as free text.
     return value.rating, value.text if value.text == "" or _parse_count(value.text) else "word"
 
 

@@ -1,7 +1,7 @@
 """Decides which records of an incident run get a mark on the dashboard's timeline.
 
-The timeline marks events, such as a charge or a change of leader. It omits the records that a process writes
-periodically: gauge readings, and repeats of the previous value.
+A *record* is a JSON line that one of the run's processes wrote. The timeline marks events, such as a charge or a change
+of leader. It omits the records that a process writes periodically: gauge readings, and repeats of the previous value.
 """
 
 from __future__ import annotations

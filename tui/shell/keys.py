@@ -20,10 +20,10 @@ from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 
 SHELL_SCOPES = frozenset({"global", "tools", "rows", "panes", "present", "tabs"})
-# The help heading for each value of `Action.group`.
-TOPICS = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
-# Footer priorities start at 0, the highest, and a narrow footer drops the lowest first. A key with the lowest priority
-# is shown only if all other keys and the separators fit.
+# An action's `group` only decides where the help screen lists it. It is independent of the action's scope.
+HELP_HEADING_BY_GROUP = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
+# Each key in the footer has a priority number, starting at 0. A narrow footer drops the largest numbers first. A key
+# with this number is shown only if all other keys and the separators fit.
 LOWEST_PRIORITY = 10
 # The keys at the right end of a typical footer, as action name -> priority.
 FOOTER_TAIL_PRIORITIES = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}

@@ -5,7 +5,7 @@ feature consists of:
 
 - A `Mode` subclass, which declares its screens, panes, key bindings (*actions*), footer and help.
 - A `Controller` subclass, which runs its actions and its background work.
-- A `ModeState` record, which holds what the user has selected.
+- A `ModeState` subclass, which holds what the user has selected.
 - Optionally, a `ModeView`, which holds the data that its screens show. By default they show the `ClusterView`.
 
 Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
@@ -37,8 +37,8 @@ class Footer(NamedTuple):
     """The row of keys at the bottom of a mode's screens. The shell omits the actions that are unavailable to the user.
 
     Attributes:
-        groups: Groups of keys from left to right, each mapping action names to priorities. In a narrow terminal, the
-            keys with the lowest numbers stay.
+        groups: Groups of keys from left to right, each mapping action names to priorities. A narrow footer drops
+            the largest numbers first.
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
         always_separated: Whether to keep the separators between groups even if fewer keys then fit.

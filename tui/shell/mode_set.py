@@ -42,7 +42,7 @@ class ModeSet:
         self.by_name = _index_by_unique_name("action", ((action.name, action) for action in declared))
         # The last mode's topics come first, and the shell's come last.
         self.topics = {group: title for mode in reversed(self.modes) for group, title in mode.topics.items()}
-        self.topics |= keys.TOPICS
+        self.topics |= keys.HELP_HEADING_BY_GROUP
         groups = list(self.topics)
         self.actions = tuple(sorted(declared, key=lambda action: (groups.index(action.group), action.order)))
         self.animated_panes = frozenset(pane for mode in self.modes for pane in mode.animated_panes)

@@ -1,7 +1,9 @@
 """`ModeScreen`: the base class of the dashboard's screens, which lays out and paints their panes and bars.
 
-*Panes* are the framed boxes in the middle of a screen, such as NODES and EVENTS. Each subclass chooses its own. *Bars*
-are the rows around the panes, and have the same arrangement on every screen:
+A *mode* is one feature of the dashboard, such as the lab or the debugger, and has one or more screens.
+
+*Panes* are the bordered boxes in the middle of a screen, such as NODES and EVENTS. Each subclass chooses its own.
+*Bars* are the rows around the panes, and have the same arrangement on every screen:
 - Above the panes: the title bar and the summary bar.
 - Below the panes: the narration (sentences that explain the current state), the status row and the key row.
 
@@ -36,19 +38,22 @@ MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is 
 MULTI_PANE_SIZE = (100, 30)  # below this size, only the focused pane and its secondary panes are shown
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
-# The height of the narration in the stylesheet. While a prompt is open, the prompt uses these rows.
-PREVIEW_LINES_DEFAULT = 2
-HEADING_MARGIN_WIDTH = 6  # the cells of a frame's top border that the heading cannot use
+# Must match the stylesheet. While a prompt is open, the prompt takes over the narration's rows.
+NARRATION_HEIGHT = 2
+HEADING_MARGIN_WIDTH = 6  # the cells of a pane's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.
 TEXTUAL_KEYS = frozenset({"ctrl+q", "ctrl+p"})
 
 
 class ModeScreen(CompleteFrames):
-    """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`."""
+    """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`.
+
+    The base class prevents flicker: it delays terminal output until every visible pane has content for its size.
+    """
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # The IDs (keys of `Mode.panes`) of the modules that draw the title bar, the summary bar and the narration.
+    # What draws the title bar, the summary bar and the narration. Each is a key of `Mode.panes`, which also lists bars.
     TITLE_BAR_ID = ""
     SUMMARY_BAR_ID = ""
     NARRATION_BAR_ID = ""
@@ -97,7 +102,7 @@ class ModeScreen(CompleteFrames):
         return RowPane(name, self._theme_styles)
 
     def framed(self, name: str, classes: str = "") -> RowPane:
-        """Create a pane with a border."""
+        """Create the widget of the pane called `name`, for use in `body`."""
         return RowPane(name, self._theme_styles, framed=True, classes=classes)
 
     def restyle(self, theme_styles: ThemeStyles) -> None:
@@ -180,7 +185,7 @@ class ModeScreen(CompleteFrames):
         if ui.prompt is not None and ui.prompt.is_line:
             wanted = min(preview_height(ui.prompt, self.size.width), self.size.height // 4)
             # The space does not shrink until the prompt closes, so that the prompt does not jump with every key.
-            lines = max(self._preview_lines, wanted if wanted > PREVIEW_LINES_DEFAULT else 0)
+            lines = max(self._preview_lines, wanted if wanted > NARRATION_HEIGHT else 0)
         if lines != self._preview_lines:
             self._preview_lines = lines
             self._find_widget("narrator").styles.min_height = lines

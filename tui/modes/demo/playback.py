@@ -1,9 +1,7 @@
 """Replays two recorded runs of an incident in `faultline demo`, as if they were live.
 
 The presenter advances through the demo step by step. The broken and the fixed run each start at the step that shows it.
-
-Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. The screens must still
-label replayed runs as recorded, so playback removes them from `IncidentView.session_run_dirs`, the set of live runs.
+Playback publishes its progress as `IncidentView`s, like a live run.
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ class IncidentViewOwner(Protocol):
 
 
 class PairPlayback:
-    """Replays one pair of runs at a time. `play` loads the pair, and `start_variant` starts each of its runs."""
+    """Replays one pair of runs at a time."""
 
     def __init__(self, view_owner: IncidentViewOwner) -> None:
         self._view_owner = view_owner
@@ -63,13 +61,15 @@ class PairPlayback:
     async def play(
         self, slug: str, run_dirs: tuple[Path, Path], completed_variants: Collection[str] = (), time_scale: float = 1.0
     ) -> None:
-        """Replay the broken and the fixed run in `run_dirs`, and return when they finish or `stop` is called.
+        """Load the broken and the fixed run from `run_dirs`, and replay each once `start_variant` is called for it.
+
+        Return when both have finished or `stop` is called.
 
         Args:
             slug: The name of the incident.
             completed_variants: The variants that the presenter has already passed. They appear complete immediately.
             time_scale: How much to slow the playback: 1 is the incident's normal speed, and 2 takes twice as long. This
-                is independent of how fast the runs were when they were recorded.
+                is independent of how fast the runs were when they were recorded. 0 shows both runs complete at once.
         """
         try:
             with suppress(TimeoutError):
@@ -96,6 +96,7 @@ class PairPlayback:
             variant: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
             for variant, playback in playbacks.items()
         }
+        # The screens label a run as recorded unless its directory is in `session_run_dirs`.
         session_dirs = self._view_owner.view.session_run_dirs - {str(run_dir) for run_dir in run_dirs}
         waiting = {variant: replace(run, phase="waiting") for variant, run in runs.items()}
         self._view_owner.publish(

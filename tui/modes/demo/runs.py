@@ -1,7 +1,10 @@
 """`RunSwitcher`: supplies the broken and fixed runs that the demo shows, either live or from a recording.
 
-A *recording* is the newest stored pair of runs in which the broken run failed and the fixed run passed. Each change to
-other runs is a *switch*. Switches run in the background and are numbered, so that a newer one supersedes an older one.
+The presenter goes through each incident in *steps*. One step shows the broken run, and a later one the fixed run.
+
+A *recording* is the newest stored pair of runs in which the broken run failed and the fixed run passed.
+
+A *switch* replaces the displayed pair of runs. Switches run in the background, and a newer one supersedes an older one.
 """
 
 from __future__ import annotations
@@ -107,7 +110,7 @@ class RunSwitcher:
                 return
             for variant in self._state.reached_variants:
                 self._runs.start_workload(variant)  # its step was reached before the run existed
-            self._set_discarding(False)
+            self._set_results_hidden(hidden=False)
             await self._runs.run(slug, VARIANTS, for_demo=True)  # discards the previous runs
 
     async def _replay_unless_superseded(self, run_dirs: tuple[Path, Path], switch_id: int) -> None:
@@ -118,7 +121,7 @@ class RunSwitcher:
                 await self._play_from_current_step(run_dirs)
 
     async def _play_from_current_step(self, run_dirs: tuple[Path, Path]) -> None:
-        """Play a recording. The runs of earlier steps appear as already finished."""
+        """Play a recording. A run whose step the presenter has already passed appears finished at once."""
         incident = self._store.mode_view(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         demo = self._state
@@ -129,13 +132,13 @@ class RunSwitcher:
 
     async def _stop_runs(self) -> None:
         """Stop the live runs and the playback, and hide their results."""
-        self._set_discarding(True)
+        self._set_results_hidden(hidden=True)
         self._playback.stop()
         await self._runs.stop()
 
     def _clear_stopped_runs(self) -> None:
         self._runs.publish(replace(self._runs.view, runs={}))
-        self._set_discarding(False)
+        self._set_results_hidden(hidden=False)
 
-    def _set_discarding(self, is_discarding: bool) -> None:
-        self._store.dispatch(r.StateChanged(replace(self._state, is_discarding_runs=is_discarding)))
+    def _set_results_hidden(self, *, hidden: bool) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._state, are_results_hidden=hidden)))

@@ -1,4 +1,12 @@
-"""The UI state of the demo mode."""
+"""The UI state of the demo mode, in which a presenter takes an audience through a list of incidents, the *agenda*.
+
+Each incident has five *steps*:
+1. "question": Ask the audience what will happen.
+2. `BROKEN`: Run the incident's broken variant.
+3. "remedies": Show the root cause and the candidate fixes.
+4. `FIXED`: Run the fixed variant.
+5. "lesson": Compare the two runs and show the lesson.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +22,7 @@ class DemoState(ModeState, frozen=True):
     Attributes:
         slugs: The names of the incidents on the agenda, in order.
         agenda_index: The position of the current incident in `slugs`.
-        step: The current step, one of `STEPS`. "remedies" shows the possible fixes.
+        step: The current step, one of `STEPS`.
         incident_duration_s: The time planned for each incident.
         remaining_s: The time left for this incident; negative when it overruns.
         quit_pending: Whether `q` has been pressed once, so that the next `q` quits.
@@ -23,7 +31,7 @@ class DemoState(ModeState, frozen=True):
         agenda_cursor: The index of the selected agenda entry, or -1 if the agenda is closed.
         recorded_only: Whether to replay recordings instead of starting live runs.
         is_frozen: Whether the runs are frozen.
-        is_discarding_runs: Whether the displayed runs are being stopped to make way for new ones.
+        are_results_hidden: Whether to hide the results of runs that are being stopped and replaced.
     """
 
     STEPS: ClassVar = ("question", BROKEN, "remedies", FIXED, "lesson")
@@ -39,11 +47,11 @@ class DemoState(ModeState, frozen=True):
     agenda_cursor: int = -1
     recorded_only: bool = False
     is_frozen: bool = False
-    is_discarding_runs: bool = False
+    are_results_hidden: bool = False
 
     @property
     def reached_variants(self) -> list[str]:
-        """The variants whose run step the presenter has reached. During the fixes step, that is the broken one."""
+        """The variants shown up to and including the current step. In "remedies", that is only `BROKEN`."""
         return [step for step in self.STEPS[: self.STEPS.index(self.step) + 1] if step in (BROKEN, FIXED)]
 
     @property

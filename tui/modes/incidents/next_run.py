@@ -1,7 +1,9 @@
 """Decides what an incident's next run reuses from the runs on screen: seed, time scale, settings and faults.
 
-A *manual run* freezes before each planned fault and lets the user choose what to inject. *Overrides* are the settings
-that the user changed for a variant's next run.
+An incident has two *variants*, which are run separately: the broken one, and the fixed one, whose settings prevent the
+failure. *Overrides* are the settings that the user changed for a variant's next run.
+
+In a *manual run*, the user is asked before each planned fault whether to inject it, skip it or inject another.
 """
 
 from __future__ import annotations
@@ -29,8 +31,8 @@ def seed_to_reuse(view: IncidentView, variants: Sequence[str]) -> int:
     return next(seeds, 0)
 
 
-def min_time_scale(view: IncidentView) -> float:
-    """Return the time scale at which to retry the displayed runs that timed out, or 0 if none did."""
+def retry_time_scale(view: IncidentView) -> float:
+    """Return the factor by which to stretch all timers when retrying runs that timed out, or 0 if none did."""
     return max(
         (
             retry_scale(run.description.scale)
@@ -42,7 +44,10 @@ def min_time_scale(view: IncidentView) -> float:
 
 
 def fault_choices_to_repeat(view: IncidentView) -> tuple[str, ...] | None:
-    """Return the user's choices in the manual broken run, to repeat in both variants, or None to use the spec's."""
+    """Return the faults that the user chose in a manual run of the broken variant, so that both variants repeat them.
+
+    Return None if the next runs should inject the planned faults instead.
+    """
     run = view.runs.get(BROKEN)
     answers = run.answers if run is not None else ()
     # Use the planned faults if there were no prompts, or if the user accepted every planned fault. Also use them if
@@ -50,19 +55,19 @@ def fault_choices_to_repeat(view: IncidentView) -> tuple[str, ...] | None:
     return None if {*answers} in (set(), {AS_PLANNED}, {NO_FAULT}) else answers
 
 
-def are_overrides_used_up(view: IncidentView, variant: str) -> bool:
-    """Return whether a variant has overrides, and its latest finished run already used them."""
+def were_overrides_applied(view: IncidentView, variant: str) -> bool:
+    """Return whether a variant has overrides, and its latest run has finished with exactly those settings."""
     run = view.runs.get(variant)
     return (
         variant in view.overrides and run is not None and run.is_over and editable_values(view, variant) == run.settings
     )
 
 
-def partial_fix_to_keep(view: IncidentView, variant: str, setting_name: str) -> dict[str, str]:
-    """Return the parts of the fix that a variant's last manual run had, to keep when the user changes `setting_name`.
+def fix_settings_to_carry_over(view: IncidentView, variant: str, setting_name: str) -> dict[str, str]:
+    """Return the settings that the next run inherits from a finished manual run when the user changes `setting_name`.
 
-    This lets the user build up a fix one setting at a time. For example, if the fix is `a=on b=on`, the last run used
-    `a=on` and the user now changes `b`, the result is `{"a": "on"}`.
+    Normally each run starts from the variant's defaults. After a manual run, the user can instead build up the fix one
+    setting at a time: if the fix is `a=on b=on`, the run used `a=on` and the user changes `b`, return `{"a": "on"}`.
     """
     run = view.runs.get(variant)
     minimal_fix = (
@@ -71,7 +76,7 @@ def partial_fix_to_keep(view: IncidentView, variant: str, setting_name: str) -> 
     if (
         run is None
         or not run.is_over
-        or not run.answers
+        or not run.answers  # not a manual run
         or view.overrides.get(variant)  # the user has already chosen settings for the next run
         or setting_name not in minimal_fix  # the user is not working on the fix
     ):

@@ -35,11 +35,11 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.browser import IncidentBrowser
 from tui.modes.incidents.loading import typical_durations_s
 from tui.modes.incidents.next_run import (
-    are_overrides_used_up,
     fault_choices_to_repeat,
-    min_time_scale,
-    partial_fix_to_keep,
+    fix_settings_to_carry_over,
+    retry_time_scale,
     seed_to_reuse,
+    were_overrides_applied,
 )
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
@@ -81,7 +81,7 @@ class IncidentRuns(IncidentBrowser):
         spec = _require_spec(slug)
         view = self._view_of(slug)
         name, value = parse_setting(spec, f"{name}={value}")
-        overrides = {**partial_fix_to_keep(view, variant, name), **view.overrides.get(variant, {}), name: value}
+        overrides = {**fix_settings_to_carry_over(view, variant, name), **view.overrides.get(variant, {}), name: value}
         resolve_settings(spec, variant, (f"{name}={value}" for name, value in overrides.items()))
         self._update_view(slug, overrides={**view.overrides, variant: overrides})
 
@@ -106,7 +106,7 @@ class IncidentRuns(IncidentBrowser):
         spec = _require_spec(slug)
         overrides = self._view_of(slug).overrides
         if manual or len(requested) == len(VARIANTS):
-            self._clear_used_overrides(slug)
+            self._clear_applied_overrides(slug)
         answers = None if manual or len(requested) < len(VARIANTS) else fault_choices_to_repeat(self._view_of(slug))
         if manual and not self._has_faults(slug, requested[0], spec):
             self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
@@ -126,7 +126,7 @@ class IncidentRuns(IncidentBrowser):
         self._idle.clear()
         try:
             scale = max(
-                await self._choose_scale(spec, min_time_scale(before)),
+                await self._choose_scale(spec, retry_time_scale(before)),
                 spec.demo.scale if for_demo and spec.demo is not None else 0.0,
             )
             measured = {
@@ -171,7 +171,7 @@ class IncidentRuns(IncidentBrowser):
                 raise UsageError("a run is already in progress: press s to stop it first")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
 
-    def _clear_used_overrides(self, slug: str) -> None:
+    def _clear_applied_overrides(self, slug: str) -> None:
         """Discard the user's setting changes after a run has used them, so that the next run uses the defaults."""
         view = self._view_of(slug)
         self._update_view(
@@ -179,7 +179,7 @@ class IncidentRuns(IncidentBrowser):
             overrides={
                 variant: overrides
                 for variant, overrides in view.overrides.items()
-                if not are_overrides_used_up(view, variant)
+                if not were_overrides_applied(view, variant)
             },
         )
 

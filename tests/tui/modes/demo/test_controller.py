@@ -195,7 +195,7 @@ async def test_restart_hides_the_aborted_runs() -> None:
     assert "stopped before completion" not in joined_text([row for rows in shown for row in rows])
     assert "starting" in joined_text([render_presenter_status(stage.store.mode_view(IncidentView), stage.store.ui)])
     await stage.settled()
-    assert not stage.store.ui.mode_state(DemoState).is_discarding_runs
+    assert not stage.store.ui.mode_state(DemoState).are_results_hidden
     stage.close()
 
 

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at
-from tui.modes.incidents.next_run import are_overrides_used_up, partial_fix_to_keep, seed_to_reuse
+from tui.modes.incidents.next_run import fix_settings_to_carry_over, seed_to_reuse, were_overrides_applied
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 
@@ -23,11 +23,11 @@ def test_setting_counts_as_tried_once_its_run_ends() -> None:
     over = incidents_at()
     toggles = over.runs["broken"].settings | {"fencing": "on"}
     chosen = replace(over, overrides={"broken": {"fencing": "on"}})
-    assert not are_overrides_used_up(chosen, "broken")
-    assert are_overrides_used_up(
+    assert not were_overrides_applied(chosen, "broken")
+    assert were_overrides_applied(
         replace(chosen, runs={**over.runs, "broken": replace(over.runs["broken"], settings=toggles)}), "broken"
     )
-    assert not are_overrides_used_up(over, "broken")
+    assert not were_overrides_applied(over, "broken")
 
 
 def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
@@ -52,17 +52,17 @@ def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
         over.runs["broken"], settings=over.runs["broken"].settings | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
-    assert partial_fix_to_keep(by_hand, "broken", "lock") == {"fencing": "on"}
-    assert partial_fix_to_keep(by_hand, "broken", "ttl_ms") == {}, "which is no part of it"
-    assert partial_fix_to_keep(replace(by_hand, overrides={"broken": {"fencing": "off"}}), "broken", "lock") == {}, (
-        "somebody chose since"
-    )
-    assert partial_fix_to_keep(over, "broken", "lock") == {}
+    assert fix_settings_to_carry_over(by_hand, "broken", "lock") == {"fencing": "on"}
+    assert fix_settings_to_carry_over(by_hand, "broken", "ttl_ms") == {}, "which is no part of it"
+    assert (
+        fix_settings_to_carry_over(replace(by_hand, overrides={"broken": {"fencing": "off"}}), "broken", "lock") == {}
+    ), "somebody chose since"
+    assert fix_settings_to_carry_over(over, "broken", "lock") == {}
 
 
 def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "tui.modes.incidents.runs.partial_fix_to_keep",
+        "tui.modes.incidents.runs.fix_settings_to_carry_over",
         lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {},
     )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, RunDefaults())

@@ -66,9 +66,9 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
 def _impact_from_counters(run: RunView) -> Impact | None:
     """Return a provisional impact from the first whole-number counter that has a `bad` condition, or None."""
     for counter, cell in zip(run.view_spec.counters, run.counters, strict=True):
-        match = _WHOLE_NUMBER.match(format_cell(cell.value_to_rate))
+        match = _WHOLE_NUMBER.match(format_cell(cell.rated_value))
         if counter.bad and match is not None:
-            style = "warn" if rate_value(counter, cell.value_to_rate) is Rating.BAD else "text"
+            style = "warn" if rate_value(counter, cell.rated_value) is Rating.BAD else "text"
             return Impact(
                 int(match["number"]),
                 f"{match['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",

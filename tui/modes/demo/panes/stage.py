@@ -1,6 +1,7 @@
 """The main pane of the demo, with one layout per step: question, broken run, fixes, fixed run and lesson.
 
 All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
+A run's *impact* is the one large number that sums up its damage, such as the count of duplicate charges.
 """
 
 from __future__ import annotations

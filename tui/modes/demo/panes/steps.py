@@ -51,7 +51,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def hide_runs_during_restart(view: IncidentView, ui: UiState) -> IncidentView:
     """Remove the runs from the view while the demo is stopping them, so that no partial result is displayed."""
-    return replace(view, runs={}) if ui.mode_state(DemoState).is_discarding_runs else view
+    return replace(view, runs={}) if ui.mode_state(DemoState).are_results_hidden else view
 
 
 def _replay_label(view: IncidentView) -> str:

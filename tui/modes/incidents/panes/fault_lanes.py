@@ -1,6 +1,6 @@
-"""Draws the lanes (lines) of the timeline that show when faults were active, and when they could do damage.
+"""Draws the lanes of an incident run's timeline that show the faults and the vulnerable window.
 
-The latter period is the *vulnerable window*: the interval in which a fault triggers the incident's bug.
+A *lane* is one line of the timeline. The *vulnerable window* is the interval in which a fault triggers the bug.
 """
 
 from __future__ import annotations

@@ -2,12 +2,12 @@
 
 Each editor process has its own copy of the document, and the copies diverge in the broken run. The pane shows the
 part of each copy around the point of divergence, with one aligned line per distinct text. Characters that the fixed
-run's text lacks are shown in reverse video.
+run's text lacks are shown in reverse video. Above the excerpts, the pane shows what each user typed.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from scenarios.watch.differences import FinalTexts
 from tui.modes.incidents.panes.editor_texts import (
@@ -55,20 +55,18 @@ def _editor_labels_by_text(text_by_editor: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def _excerpt_offsets(
-    broken_texts: Mapping[str, str], fixed_texts: Mapping[str, str], context_width: int
-) -> dict[str, int]:
+def _excerpt_offsets(broken_texts: Collection[str], fixed_texts: Collection[str], context_width: int) -> dict[str, int]:
     """Map each text to the offset at which its excerpt starts.
 
-    The broken run's excerpts start about `context_width` characters before the point of divergence. Each text of the
-    fixed run is searched for the words with which those excerpts start. If the words are not found, the broken run's
-    offset is used.
+    The broken run's excerpts start about `context_width` characters before the point of divergence. The fixed run's
+    excerpts are aligned on the same words.
     """
-    diverging_texts = broken_texts if len(broken_texts) > 1 else {**broken_texts, **fixed_texts}
+    diverging_texts = broken_texts if len(broken_texts) > 1 else {*broken_texts, *fixed_texts}
     first = min(diverging_texts, default="")
     divergence, _ = common_affix_lengths(first, max(diverging_texts, default=""))
     begin = first.rfind(" ", 0, max(0, divergence - context_width)) + 1
     words = first[begin : first.rfind(" ", begin, divergence) + 1]
+    # Look for the words with which the broken run's excerpts start. A text that lacks them uses the same offset.
     fixed_offsets = {text: text.find(words) for text in fixed_texts}
     return {
         **{text: offset if offset >= 0 else begin for text, offset in fixed_offsets.items()},

@@ -99,7 +99,10 @@ def render_diagram(run: RunView, all_runs: list[RunView], ui: UiState, width: in
     for reserved_lines in (
         (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curves), bool(view.note), 0) if view.as_boxes else ()
     ):
-        if node_grid.find_grid_layout(node_grid.sorted_row_names(all_runs), width, height - reserved_lines) is not None:
+        if (
+            node_grid.find_grid_layout(node_grid.sorted_node_names(all_runs), width, height - reserved_lines)
+            is not None
+        ):
             return node_grid.render_grid(run, all_runs, ui, width, height - reserved_lines)
     if view.as_glyph_grid and width >= tiles.MIN_WIDTH * len(view.columns) and height >= tiles.MIN_HEIGHT:
         return tiles.render_tiles(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))

@@ -39,7 +39,7 @@ def cell_mark_ignoring_row(run: RunView, row_name: str, column_index: int) -> Sp
 def counter_mark(run: RunView, counter_index: int) -> Span:
     """Return the mark of a counter, which is a single value for the whole run."""
     counter = run.view_spec.counters[counter_index]
-    rating = rate_value(counter, run.counters[counter_index].value_to_rate)
+    rating = rate_value(counter, run.counters[counter_index].rated_value)
     if rating is Rating.BAD and not run.is_over and _has_required_minimum(counter):
         rating = Rating.NEUTRAL  # the counter may still reach its minimum
     return _choose_mark(run, CellRef(COUNTER_ROW, counter_index), rating)

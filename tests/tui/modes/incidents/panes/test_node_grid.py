@@ -23,7 +23,7 @@ def test_cells_use_the_largest_size_that_fits(width: int, room: int) -> None:
     assert re.findall(r"n\d+", " ".join(shown[1:])) == NAMES
     plan = node_grid.find_grid_layout(NAMES, width, room)
     assert plan is not None
-    assert -(-len(NAMES) // plan.cells_per_line) * plan.cell_height == len(shown) - 1
+    assert -(-len(NAMES) // plan.boxes_per_line) * plan.box_height == len(shown) - 1
 
 
 def test_no_layout_if_cells_do_not_fit() -> None:
