@@ -97,7 +97,7 @@ class Bench:
 
     async def operate(self, *operations: Operation) -> list[HistoryLine]:
         for operation in operations:
-            await self.client._run_operation(ChosenOperation(operation))
+            await self.client._run_workload_operation(ChosenOperation(operation))
         return self.link.lines
 
     async def answered(self, order: Any) -> ControlMessage:
@@ -147,7 +147,7 @@ async def test_outcome_is_recorded_in_the_history(
 async def test_invocation_is_flushed_before_the_request_is_sent() -> None:
     bench = Bench(Reply("ok"))
     bench.link.settling.clear()
-    working = asyncio.create_task(bench.client._run_operation(ChosenOperation(Put("k", "v"))))
+    working = asyncio.create_task(bench.client._run_workload_operation(ChosenOperation(Put("k", "v"))))
     await asyncio.sleep(0)
     assert [line.kind for line in bench.link.lines] == ["invoke"]
     assert bench.route.asked == []
@@ -195,7 +195,7 @@ async def test_only_completed_operations_have_a_latency() -> None:
 async def test_only_acknowledged_writes_are_tracked() -> None:
     bench = Bench(Reply("ok"), REFUSED, UNKNOWN)
     for number in (1, 2, 3):
-        await bench.client._run_operation(
+        await bench.client._run_workload_operation(
             ChosenOperation(Put(bench.client._chooser.slot_key(number), str(number)), number, number)
         )
     assert bench.client._acknowledged.total == 1
