@@ -174,9 +174,9 @@ class BudgetedChecker:
             )
         except SearchLimitExceeded:
             return [], []
-        return [value for value in graph.values if value != UNOBSERVABLE], [
-            value for value in graph.final_values if value != UNOBSERVABLE
-        ]
+        during = [value for value in graph.visited_values if value != UNOBSERVABLE]
+        at_end = [value for value in graph.final_values if value != UNOBSERVABLE]
+        return during, at_end
 
     def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[Value]) -> bool | None:
         search = LinearizationSearch(graph, initial_values[0], initial_values[1:])

@@ -158,13 +158,13 @@ class ValueCollectingGraph(LinearizationGraph):
     It treats every value as observed, so that no values are merged and every order of the writes is explored.
 
     Attributes:
-        values: The values of all visited nodes.
+        visited_values: The values of all visited nodes.
         final_values: The values of the nodes in which every successful operation is linearized.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         super().__init__(operations)
-        self.values: dict[Value, None] = {}
+        self.visited_values: dict[Value, None] = {}
         self.final_values: dict[Value, None] = {}
 
     def _is_unobservable(self, value: Value, from_index: int) -> bool:
@@ -179,7 +179,7 @@ class ValueCollectingGraph(LinearizationGraph):
 
     def successors(self, node: SearchNode) -> list[SearchNode]:
         """Record the node's value and return its successors. The search calls this once for each node."""
-        self.values[node[0]] = None
+        self.visited_values[node[0]] = None
         if super().is_complete(node):
             self.final_values[node[0]] = None
         return super().successors(node)
