@@ -82,7 +82,7 @@ def test_non_repro_file_is_rejected(change: bytes, words: str) -> None:
     [
         ({"schedule": ("at 1 explode n1",)}, "explode"),
         ({"nodes": 0}, "1 to 100 nodes"),
-        ({"mistakes": ("optimism",)}, "optimism"),
+        ({"injected_bugs": ("optimism",)}, "optimism"),
         ({"steps": 0}, "steps"),
         ({"clients": -1}, "0 to 1000 clients"),
         ({"clients": 10**9}, "0 to 1000 clients"),
