@@ -26,7 +26,8 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
-    fault_id: int = 0  # the fault to which drops are attributed
+    # The fault to which drops are attributed. `faultline export` writes it under its released name.
+    fault_id: int = msgspec.field(default=0, name="lease")
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
 
