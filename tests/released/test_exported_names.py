@@ -51,6 +51,18 @@ def key_paths(value, prefix=""):
     return paths
 
 
+def nested_key_paths(type_info, prefix):
+    """Return the dotted path of every key that a value of this type can have. `export` names all struct fields."""
+    if isinstance(type_info, msgspec.inspect.StructType | msgspec.inspect.NamedTupleType):
+        paths = set()
+        for field in type_info.fields:
+            paths |= {prefix + field.encode_name, *nested_key_paths(field.type, f"{prefix}{field.encode_name}.")}
+        return paths
+    children = [getattr(type_info, name) for name in ("item_type", "value_type") if hasattr(type_info, name)]
+    children += [*getattr(type_info, "types", ()), *getattr(type_info, "item_types", ())]
+    return {path for child in children for path in nested_key_paths(child, prefix)}
+
+
 def find_subclasses(base):
     """Return the direct and indirect subclasses of a class."""
     return [found for child in base.__subclasses__() for found in (child, *find_subclasses(child))]
@@ -61,6 +73,13 @@ def test_every_event_keeps_its_exported_name_and_field_order():
     for name, text in EXPECTED["events"].items():
         fields = text.split()
         assert list(current[name][: len(fields)]) == fields, name
+
+
+@pytest.mark.parametrize("name", EXPECTED["nested_event_keys"])
+def test_structs_inside_an_event_keep_their_keys(name):
+    (event_type,) = [kind for kind in get_args(Event) if exported_name(kind) == name]
+    paths = nested_key_paths(msgspec.inspect.type_info(event_type), "")
+    assert set(EXPECTED["nested_event_keys"][name].split()) - paths == set()
 
 
 @pytest.mark.parametrize("command", COMMANDS)
