@@ -8,9 +8,9 @@ from typing import cast
 
 from cluster.session.driver import LabDriver
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.own_report import build_own_document, derive_own_verdict, verdict_name
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict, verdict_name
 from faultline._events import CheckState
 from faultline._verdicts import BaseReport, Verdict, Violation
 
@@ -60,8 +60,8 @@ def build_report(driver: LabDriver) -> Report:
         environment = driver.connection_error or (
             "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
         )
-        verdict = derive_own_verdict(view, (), environment_error=environment)
-        details = build_own_document(reporter, verdict, int(verdict.code))
+        verdict = derive_user_node_verdict(view, (), environment_error=environment)
+        details = build_user_node_report(reporter, verdict, int(verdict.code))
     else:
         verdict = driver.derive_verdict()
         details = {**reporter.build_report(), "exit_code": int(verdict.code)}

@@ -100,7 +100,7 @@ class Group:
     async def open(self) -> None:
         """Set up resources in the runner's process, before the first server starts."""
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start or restart the server `name`. A restart keeps the server's data on disk.
 
         `peer_urls` are the addresses of the proxies in front of `peers`, if the runner uses proxies.

@@ -135,7 +135,7 @@ class Explainer:
         """
         return None
 
-    def find_deferred_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+    def find_caused_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Return the ids of the messages that `turn` caused the node to send in later turns."""
         return ()
 

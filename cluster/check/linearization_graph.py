@@ -19,9 +19,9 @@ from collections.abc import Sequence
 
 from cluster.check.append_content import to_content
 from cluster.check.indexed_history import IndexedHistory, SearchNode
+from cluster.check.last_observers import OBSERVED_UNTIL_END, LastObservers
 from cluster.check.look_ahead import LookAhead
 from cluster.check.models import UNOBSERVABLE, Value, apply_mutation, can_take_effect, observed_value
-from cluster.check.observability import OBSERVED_UNTIL_END, LastObservers
 from cluster.check.operations import Operation
 from cluster.check.search import Search
 

@@ -269,7 +269,7 @@ NAMES: Final[dict[str, str]] = {
     "cluster.core.ringstore.ring:Standing": "MemberStatus",
     "cluster.core.ringstore.ring:joined": "merge_ring",
     "cluster.core.ringstore.sampling:EVERY_US": "SAMPLE_INTERVAL_US",
-    "cluster.core.ringstore.sampling:SHARE": "KEYS_PER_SAMPLE",
+    "cluster.core.ringstore.sampling:SHARE": "SAMPLE_ONE_KEY_IN",
     "cluster.core.ringstore.shadow:ASK_EVERY_US": "REQUEST_INTERVAL_US",
     "cluster.core.ringstore.stamps:Stamps": "TimestampGenerator",
     "cluster.core.ringstore.streaming:AGAIN_US": "RETRY_INTERVAL_US",

@@ -55,7 +55,7 @@ from cluster.core.kv.ops import (
     TimeToLive,
     Watch,
     WatchRequest,
-    encode_write,
+    encode_command,
 )
 from cluster.core.kv.store import Store
 from cluster.core.kv.validation import is_small_put, validation_error
@@ -263,11 +263,11 @@ class Replica:
         for request in requests:
             operation = request.operation
             if type(operation) is Put and is_small_put(operation):
-                writes.append((request.token, encode_write(operation)))
+                writes.append((request.token, encode_command(operation)))
             elif reason := validation_error(operation):
                 effects.append(SendReply(request.token, Reply("fail", error=reason)))
             elif isinstance(operation, UNTIMED_COMMANDS):
-                writes.append((request.token, encode_write(operation)))
+                writes.append((request.token, encode_command(operation)))
             elif isinstance(operation, READS):
                 reads.append((request.token, operation))
             elif isinstance(operation, WATCH_REQUESTS):

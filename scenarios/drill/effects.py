@@ -84,7 +84,7 @@ class Effects(msgspec.Struct, frozen=True):
     repeat_violations: tuple[int, ...] = msgspec.field(default=(), name="again")
 
     @property
-    def neutral_changes(self) -> Changes:
+    def decoy_candidates(self) -> Changes:
         """The changes that have no effect on their own and touch no setting of the minimal fix.
 
         One becomes `harmless` if a further run shows that the minimal fix still works with it.

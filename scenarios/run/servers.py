@@ -121,7 +121,7 @@ class Servers:
 
     def launch_parameters(self, server: str, urls: UrlsByBackend) -> Launch:
         """Return the launch parameters of a server. `urls` holds the URLs that it must use, by backend."""
-        return self._groups[self._backend_by_server[server]].launch(server, urls[self._backend_by_server[server]])
+        return self._groups[self._backend_by_server[server]].build_launch(server, urls[self._backend_by_server[server]])
 
     async def watch(self) -> None:
         """Run every group's monitoring until cancelled."""

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pytest
 
-from cluster.core.kv.ops import Put, encode_write
+from cluster.core.kv.ops import Put, encode_command
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
@@ -93,7 +93,7 @@ def here(runtime: Path) -> Path:
     journal.close()
     log = SegmentedLog(runtime / "n3")
     log.append(
-        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
+        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_command(Put("colour", "blue"))),))]
     )
     log.close()
     return runtime

@@ -19,7 +19,7 @@ from cluster.core.kv.ops import (
     Txn,
     TxnResponse,
     TxnStep,
-    encode_write,
+    encode_command,
 )
 from cluster.core.kv.store import COMMAND, Store
 
@@ -67,7 +67,7 @@ class MemoryKv:
     async def close(self) -> None: ...
 
     def _write(self, command: Command) -> Reply:
-        reply = self._store.apply(self._store.applied + 1, 1, COMMAND, encode_write(command))
+        reply = self._store.apply(self._store.applied + 1, 1, COMMAND, encode_command(command))
         assert reply.outcome == "ok", reply.error
         if self.lost_answers:
             self.lost_answers -= 1

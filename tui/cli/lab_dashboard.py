@@ -173,7 +173,7 @@ async def _show_user_supplied_lab(
     modes: Sequence[Mode[Any]],
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
-    from cluster.telemetry.own_report import derive_own_verdict
+    from cluster.telemetry.user_node_report import derive_user_node_verdict
     from cluster.text.output_files import write_atomically
     from tui.app import DashboardOptions
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
@@ -203,7 +203,7 @@ async def _show_user_supplied_lab(
     if store.view.traffic.failure:
         raise EnvironmentFailed(store.view.traffic.failure)
     lines = script.results.snapshot()
-    verdict = derive_own_verdict(store.view, lines, is_interactive=True, environment_error=app.lost)
+    verdict = derive_user_node_verdict(store.view, lines, is_interactive=True, environment_error=app.lost)
     for row in format_verdict(store.view, lines, verdict):
         print_notice(row)
     return INTERRUPTED if signalled or is_interrupted else int(verdict.code)

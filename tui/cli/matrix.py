@@ -148,7 +148,7 @@ def _measure_mitigations(
         repeat_violations=repeat_counts,
     )
     if effects.minimal_fix:
-        combinations = ((item, (*effects.minimal_fix, item)) for item in effects.neutral_changes)
+        combinations = ((item, (*effects.minimal_fix, item)) for item in effects.decoy_candidates)
         effects = replace(
             effects, harmless=tuple(item for item, both in combinations if are_compatible(spec, both) and is_fix(both))
         )

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
-from cluster.telemetry.own_report import verdict_name
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
+from cluster.telemetry.user_node_report import verdict_name
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.headless import stop_on_signals

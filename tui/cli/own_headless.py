@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.events import Event
-from cluster.telemetry.own_report import build_own_document, derive_own_verdict
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict
@@ -28,6 +27,7 @@ from cluster.telemetry.traffic import (
     MessagesLogged,
     StderrLogged,
 )
+from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
@@ -58,7 +58,9 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         run_spec = replace(spec, seed=seed, user_nodes=replace(spec.user_nodes, log_dir=create_log_dir()))
         run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
-        document = build_own_document(run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code))
+        document = build_user_node_report(
+            run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code)
+        )
         document["runs"] = number + 1
         if not output.as_json and run.reporter.view.traffic.started_us:
             print(("\n" if number else "") + format_own_report(document), flush=True)
@@ -167,7 +169,7 @@ class OwnRun:
             environment = environment or f"the lab did not shut down cleanly: {view.closed}"
         elif self.phase != PHASE_FINISHED and not self.is_interrupted:
             environment = environment or f"the lab ended early: {view.closed}"
-        return derive_own_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
+        return derive_user_node_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
 
     def _print_logs(self, event: Event) -> None:
         output = self._output

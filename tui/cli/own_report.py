@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.telemetry.own_report import derive_own_verdict
+from cluster.telemetry.user_node_report import derive_user_node_verdict
 from cluster.telemetry.view import ClusterView
 
 
@@ -19,7 +19,7 @@ def format_own_exit_summary(view: ClusterView) -> str:
     ]
     if view.ops is not None and view.lab.workload:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")
-    verdict = derive_own_verdict(view, (), is_interactive=True)
+    verdict = derive_user_node_verdict(view, (), is_interactive=True)
     if verdict.reason:
         parts.append(verdict.reason)
     else:

@@ -72,8 +72,8 @@ async def run_script(session: Session, script: ScriptTracker, time_zero_s: float
 def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunVerdict:
     """Return the verdict of a run that the user ended. Lines that had not finished by then do not count."""
     if view.has_user_nodes:
-        from cluster.telemetry.own_report import derive_own_verdict
+        from cluster.telemetry.user_node_report import derive_user_node_verdict
 
-        return derive_own_verdict(view, script.results.snapshot(), is_interactive=True)
+        return derive_user_node_verdict(view, script.results.snapshot(), is_interactive=True)
     finished = [line for line in script.results.snapshot() if line.overall.outcome not in _UNFINISHED_OUTCOMES]
     return derive_verdict(finished, violated=any(check.state == "violated" for check in view.checks.values()))

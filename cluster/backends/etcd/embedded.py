@@ -108,7 +108,7 @@ class RaftGroup(Group):
     def close(self) -> None:
         self._collector.close()
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the launch parameters for a node's next process, which reuses its data directory."""
         node = self._node_of_process[name]
         epoch = self._processes.begin_epoch(node)

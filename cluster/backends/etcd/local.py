@@ -88,7 +88,7 @@ class EtcdGroup(Group):
         self.urls = tuple(f"etcd://127.0.0.1:{port}" for port in self._ports.values())
         self.peers = self._peer_listen_urls if count > 1 else ()
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the launch command of the member `name`.
 
         `peer_urls` are the URLs to advertise, one for each member of the cluster. By default, members connect to each

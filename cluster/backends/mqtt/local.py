@@ -60,7 +60,7 @@ class MosquittoGroup(Group):
         self._argv = argv
         self.urls = tuple(server.url for server in servers.values())
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         return Launch(_BROKER_ENTRY_POINT, msgspec.msgpack.encode(self._argv[name]))
 
     async def wait_ready(self, name: str) -> None:

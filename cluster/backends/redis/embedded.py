@@ -66,7 +66,7 @@ class ValkeyGroup(Group):
         self._servers = servers
         self.urls = tuple(server.url for server in servers.values())
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return a server's launch parameters. A replica connects to `peer_urls[0]` if it is given."""
         server = self._servers[name]
         if server.primary and peer_urls:

@@ -106,7 +106,7 @@ class StoreGroup(Group):
         for connection in list(self._node_by_connection):
             connection.abort()
 
-    def launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
+    def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start or restart a node."""
         layout = self._layout
         self._start_counts[name] += 1

@@ -74,7 +74,7 @@ class HeartbeatReceived(_Reception, frozen=True):
     heartbeat: int
 
 
-class HeartbeatSpread(Claim, frozen=True, tag="heartbeat_spread"):
+class HeartbeatComparison(Claim, frozen=True, tag="heartbeat_spread"):
     """Compares the newest heartbeat of `subject` that `node` has with those that other nodes have.
 
     Attributes:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.claims import Claim
-from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatReceived, HeartbeatSpread
+from cluster.causes.gossip.claims import HeartbeatComparison, HeartbeatProduced, HeartbeatReceived
 from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.state import endpoints_at
 from cluster.causes.silence import gap_claims
@@ -71,7 +71,7 @@ def explain_missing_heartbeat(
     receivers = (node,) if holders else trace.nodes  # while only the subject has them, any node could have relayed them
     process = process_state(trace, subject, until_step)
     return [
-        HeartbeatSpread(until_step, node, subject, process, known, versions[subject], tuple(holders)),
+        HeartbeatComparison(until_step, node, subject, process, known, versions[subject], tuple(holders)),
         *find_obstacles(
             trace, node, (subject,), lambda each, step: each in informed, since_step, until_step, receivers
         ),

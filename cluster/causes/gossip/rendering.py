@@ -63,7 +63,7 @@ def _render_heartbeat_received(claim: claims.HeartbeatReceived) -> str:
 
 
 @render.register
-def _render_heartbeat_comparison(claim: claims.HeartbeatSpread) -> str:
+def _render_heartbeat_comparison(claim: claims.HeartbeatComparison) -> str:
     subject = f"{claim.subject} is {'running' if claim.process_state == 'up' else claim.process_state}"
     generation, heartbeat = claim.newest
     if claim.known == claim.newest:

@@ -148,7 +148,7 @@ class ObservedExplainer(Explainer):
             return Causes((), output and (self.find_deciding_turn(trace, output.sent[0], output) or output))
         return None
 
-    def find_deferred_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+    def find_caused_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Return the ids of the messages caused by the message that `turn` received."""
         return trace.protocol_index(MessagesByCause).effects.get(turn.trigger, ()) if turn.sender else ()
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from cluster.causes.raft.observations import effects_of, summarize_operation
 from cluster.causes.raft.rendering import describe_role_membership_change
+from cluster.causes.raft.summaries import build_raft_effects, summarize_operation
 from cluster.causes.rendering import format_operation
-from cluster.core.kv.ops import Stamped, decode_write
+from cluster.core.kv.ops import Stamped, decode_command
 from cluster.core.raft.membership import decode_membership
 from cluster.core.raft.messages import Entry, EntryKind
 from cluster.telemetry.turns import Turn
@@ -26,7 +26,7 @@ def describe_entry(entry: Entry) -> str:
         return ", ".join(
             [f"voters {' '.join(membership.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)]
         )
-    command = decode_write(entry.data)
+    command = decode_command(entry.data)
     if not isinstance(command, Stamped):
         return describe_operation(command)
     return "clock update" if command.write is None else describe_operation(command.write)
@@ -34,4 +34,4 @@ def describe_entry(entry: Entry) -> str:
 
 def describe_membership_change(turn: Turn) -> str:
     """Describe how a turn changed the node's membership, or return "" if it did not."""
-    return describe_role_membership_change(effects_of(turn).role)
+    return describe_role_membership_change(build_raft_effects(turn).role)

@@ -14,8 +14,8 @@ from cluster.causes.claim_builders import build_gap_claim, build_turn_claim
 from cluster.causes.claims import Claim, MessageInput
 from cluster.causes.explainer import Causes
 from cluster.causes.raft.election_claims import RepeatedElectionTimeouts, TimerReset, VoteReceived
-from cluster.causes.raft.observations import effects_of, is_election_timeout
 from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
+from cluster.causes.raft.summaries import build_raft_effects, is_election_timeout
 from cluster.causes.trace import Gap, RunTrace
 from cluster.causes.why import follow_causes
 from cluster.core.effects import OperatorCommand
@@ -34,7 +34,7 @@ from cluster.telemetry.turns import SentMessage, Turn
 
 def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
     """Find the direct causes of a won election or pre-vote, a step-down or an election timeout, or return None."""
-    role = effects_of(turn).role
+    role = build_raft_effects(turn).role
     if role is not None and role.after == "leader":
         began = None if turn.change("term") is not None else trace.change_before(turn, "term")
         return Causes(_earlier_votes(trace, turn, began, is_pre_vote=False), began)

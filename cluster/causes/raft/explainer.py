@@ -20,14 +20,14 @@ from cluster.causes.raft.elections import explain_role_change, find_turn_that_de
 from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
-from cluster.causes.raft.observations import (
+from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
+from cluster.causes.raft.recorded_log import describe_recorded_log
+from cluster.causes.raft.summaries import (
     add_raft_details,
     build_node_status,
     carried_entry_range,
     summarize_raft_message,
 )
-from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
-from cluster.causes.raft.recorded_log import describe_recorded_log
 from cluster.causes.raft.vote_rejections import explain_newest_rejection
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace

@@ -12,8 +12,8 @@ from cluster.causes.claim_builders import build_external_event_claim, build_turn
 from cluster.causes.claims import Claim, ClientRequested
 from cluster.causes.explainer import ViolationQuery
 from cluster.causes.patterns import resolve_targets
-from cluster.causes.raft.observations import build_node_status, client_requests, summarize_operation, unwrap_operation
 from cluster.causes.raft.silence import explain_silent_peers
+from cluster.causes.raft.summaries import build_node_status, client_requests, summarize_operation, unwrap_operation
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.trace import RunTrace
 from cluster.core.kv.ops import Cas, Get, Put

@@ -12,7 +12,7 @@ from typing import Final
 from cluster.causes.message_kinds import MessageKind, Prominence
 from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.patterns import Pattern
-from cluster.causes.raft.observations import client_requests, unwrap_operation
+from cluster.causes.raft.summaries import client_requests, unwrap_operation
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.telemetry.input_kinds import (

@@ -12,7 +12,7 @@ from typing import Final
 from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
 from cluster.causes.raft.election_claims import PeerSilent
-from cluster.causes.raft.observations import effects_of
+from cluster.causes.raft.summaries import build_raft_effects
 from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
@@ -39,7 +39,7 @@ def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Tur
         yield TrafficPending(until_turn.step, peer, node, missing.pending)
     for turn in trace.turns_of(peer, until_turn.step):
         # The leader may have stepped down before its last, delayed message arrived.
-        if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
+        if turn.step > begin and (role := build_raft_effects(turn).role) is not None and role.before == "leader":
             yield build_turn_or_gap_claim(trace, turn)
             break
     yield from gap_claims(trace, (node, peer), begin, until_turn.step)

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.core.kv.ops import Stamped, TimedWrite, encode_write
+from cluster.core.kv.ops import Stamped, TimedWrite, encode_command
 from cluster.core.types import MS, SECOND, Micros
 
 # A timestamp entry that has not been applied after this long is proposed again. Raft may have rejected it.
@@ -53,7 +53,7 @@ class LeaseClock:
 
     def encode_with_timestamp(self, write: TimedWrite, now: Micros, store: TimedStore) -> bytes:
         """Encode a time-dependent write and the lease time as the data of a log entry."""
-        return encode_write(Stamped(self.read(now, store), write))
+        return encode_command(Stamped(self.read(now, store), write))
 
     def next_expiry_entry(self, now: Micros, store: TimedStore) -> bytes | None:
         """Return a timestamp entry that expires the due leases and sessions, or None if none needs proposing."""
@@ -62,7 +62,7 @@ class LeaseClock:
         if due_us is None or due_us > at_us or store.time_us < self._proposed_us > at_us - PROPOSAL_RETRY_US:
             return None
         self._proposed_us = at_us
-        return encode_write(Stamped(at_us))
+        return encode_command(Stamped(at_us))
 
     def restart(self) -> None:
         """Reset the clock. Called when this node gains or loses leadership."""

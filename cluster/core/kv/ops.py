@@ -248,7 +248,7 @@ class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
 Command = LoggedOperation | Stamped
 
 # Encodes a command as the data of a log entry. Equal commands produce equal bytes.
-encode_write: Callable[[Command], bytes] = msgspec.msgpack.Encoder().encode
+encode_command: Callable[[Command], bytes] = msgspec.msgpack.Encoder().encode
 _decode: msgspec.msgpack.Decoder[Command] = msgspec.msgpack.Decoder(Command)
 
 
@@ -256,7 +256,7 @@ _decode: msgspec.msgpack.Decoder[Command] = msgspec.msgpack.Decoder(Command)
 decode_command_unchecked = _decode.decode
 
 
-def decode_write(data: bytes) -> Command:
+def decode_command(data: bytes) -> Command:
     """Decode the command in a log entry. Invalid data raises the same `ProtocolError` on every replica."""
     try:
         return decode_command_unchecked(data)

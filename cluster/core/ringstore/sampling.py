@@ -11,7 +11,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import MS, Micros, NodeId
 
 SAMPLE_INTERVAL_US: Micros = 500 * MS
-KEYS_PER_SAMPLE = 100  # each round samples 1% of the keys, and at least one
+SAMPLE_ONE_KEY_IN = 100  # each round samples 1% of the keys, and at least one
 
 
 class InconsistencySampler:
@@ -38,7 +38,7 @@ class InconsistencySampler:
         keys = state.rows.keys()
         if not state.policy.inconsistency_metric or not keys:
             return
-        for key in state.rng.sample(keys, max(1, len(keys) // KEYS_PER_SAMPLE)):
+        for key in state.rng.sample(keys, max(1, len(keys) // SAMPLE_ONE_KEY_IN)):
             remote = [
                 node
                 for node in state.placement.of(key).natural

@@ -38,7 +38,7 @@ def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
     module = load_backend_kind(kind, program)
     allocated = ports.allocate(module.PORTS_PER_SERVER)
     group = module.prepare(GroupSpec((kind,), allocated.ports, folder, seed=7), lambda _process, _event, _fields: None)
-    launch = group.launch(kind)
+    launch = group.build_launch(kind)
     process = subprocess.Popen(
         [sys.executable, "-P", "-m", "tests.cluster.backends.servers", launch.entry],
         cwd=ROOT,

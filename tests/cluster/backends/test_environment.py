@@ -61,7 +61,7 @@ def test_server_inherits_only_what_it_needs_to_run(kind, program, configured, mo
     monkeypatch.setenv("ETCD_UNSUPPORTED_ARCH", "arm64")
     module = load_backend_kind(kind, program)
     spec = GroupSpec(("s1",), (20_001, 20_002)[: module.PORTS_PER_SERVER], tmp_path, seed=1)
-    launch = module.prepare(spec, lambda *_: None).launch("s1")
+    launch = module.prepare(spec, lambda *_: None).build_launch("s1")
 
     command = [sys.executable, "-m", "tests.cluster.backends.servers", launch.entry]
     done = subprocess.run(command, input=launch.payload, cwd=ROOT, capture_output=True, check=True)

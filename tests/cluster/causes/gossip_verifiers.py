@@ -84,7 +84,7 @@ def verify_heartbeat_received(claim, facts):
     require_turn(claim, facts, check)
 
 
-@verifies(gossip_claims.HeartbeatSpread)
+@verifies(gossip_claims.HeartbeatComparison)
 def verify_heartbeat_spread(claim, facts):
     def heartbeat_at(node):
         return facts.truth.gossip(node, claim.step).heartbeat(claim.subject)

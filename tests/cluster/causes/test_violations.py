@@ -8,7 +8,7 @@ from cluster.causes import claims
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.patterns import Pattern, find_matches
-from cluster.causes.raft.observations import client_requests
+from cluster.causes.raft.summaries import client_requests
 from cluster.causes.violations import list_violations
 from cluster.core.kv.ops import InSession, Put
 from cluster.telemetry.events import CheckStatusChanged

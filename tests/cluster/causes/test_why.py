@@ -14,7 +14,7 @@ from cluster.causes.raft.commitment import explain_commit
 from cluster.causes.raft.entries import list_entries_at_index
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import describe_nodes
-from cluster.causes.raft.observations import effects_of
+from cluster.causes.raft.summaries import build_raft_effects
 from cluster.causes.raft.vote_rejections import FIELD_BY_RULE, explain_newest_rejection
 from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
@@ -42,11 +42,13 @@ def with_schedule(*schedule):
 
 
 def first_step_down(trace: RunTrace) -> Turn:
-    return next(turn for turn in trace.turns if (role := effects_of(turn).role) is not None and role.before == "leader")
+    return next(
+        turn for turn in trace.turns if (role := build_raft_effects(turn).role) is not None and role.before == "leader"
+    )
 
 
 def commits(trace: RunTrace) -> list[Turn]:
-    return [turn for turn in trace.turns if effects_of(turn).commit is not None]
+    return [turn for turn in trace.turns if build_raft_effects(turn).commit is not None]
 
 
 def counts(claim):
@@ -275,7 +277,9 @@ def test_commit_without_a_quorum_is_flagged():
     trace, _ = traced_run(
         Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",))
     )
-    answers = [explain_commit(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
+    answers = [
+        explain_commit(trace, turn.node, build_raft_effects(turn).commit, turn.step)[0] for turn in commits(trace)
+    ]
     unsafe = [claim for claim in of_type(answers, entry_claims.EntryCommitted) if claim.quorum.is_ruled_out]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)

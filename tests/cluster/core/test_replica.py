@@ -25,7 +25,7 @@ from cluster.core.effects import (
     VerdictChanged,
 )
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.kv.ops import Cas, Delete, Get, Operation, Put, Reply, Scan, encode_write
+from cluster.core.kv.ops import Cas, Delete, Get, Operation, Put, Reply, Scan, encode_command
 from cluster.core.kv.store import DIGEST_INTERVAL_ENTRIES
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.machine import APPLY_ENTRIES_MAX
@@ -221,7 +221,7 @@ def test_overwritten_proposal_does_not_get_the_reply_of_the_new_entry(lab: Lab) 
     index, term = raft.last_index, raft.term
     assert token not in lab.answers
     other = next(name for name in lab.names if name != leader)
-    theirs = Entry(term + 1, int(EntryKind.COMMAND), encode_write(Put("k", "theirs")))
+    theirs = Entry(term + 1, int(EntryKind.COMMAND), encode_command(Put("k", "theirs")))
     # A single message deposes the leader, overwrites its entry and advances its commit index.
     lab.handle(leader, FromPeer(other, AppendEntries(term + 1, index - 1, term, (theirs,), index, 1)))
     assert raft.commit == index
@@ -363,7 +363,7 @@ def test_skipped_write_is_never_acknowledged_after_early_apply() -> None:
 def test_read_waits_until_its_read_index_is_applied() -> None:
     lab = Lab(1, 1)
     lab.entries["n1"] = [
-        Entry(1, 1, encode_write(Put("x", str(number)))) for number in range(2 * APPLY_ENTRIES_MAX + 5)
+        Entry(1, 1, encode_command(Put("x", str(number)))) for number in range(2 * APPLY_ENTRIES_MAX + 5)
     ]
     lab.hard["n1"] = HardState(1, "n1")
     lab.start("n1")

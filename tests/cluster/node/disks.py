@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from cluster.core.kv.ops import Put, encode_write
+from cluster.core.kv.ops import Put, encode_command
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
@@ -22,7 +22,7 @@ GROUP = Membership(NODES)
 COUNT = 60
 # Two terms, so that a log of the first is out of date however long it is.
 ENTRIES = tuple(
-    Entry(1 + (index > COUNT // 2), EntryKind.COMMAND, encode_write(Put(f"k{index}", f"{index:04d}" * 750)))
+    Entry(1 + (index > COUNT // 2), EntryKind.COMMAND, encode_command(Put(f"k{index}", f"{index:04d}" * 750)))
     for index in range(1, COUNT + 1)
 )
 

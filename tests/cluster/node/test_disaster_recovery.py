@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import CorruptLog, UsageError
-from cluster.core.kv.ops import Put, encode_write
+from cluster.core.kv.ops import Put, encode_command
 from cluster.core.kv.store import Store
 from cluster.core.raft.membership import Membership, encode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
@@ -23,7 +23,7 @@ GROUP = Membership(("n1", "n2", "n3"))
 
 def survivor(path: Path, *, snapshot_at: int = 0) -> Path:
     """Write a node with a no-op, four writes, a configuration and, optionally, a snapshot."""
-    writes = [Entry(2, EntryKind.COMMAND, encode_write(Put(f"k{number}", str(number)))) for number in range(4)]
+    writes = [Entry(2, EntryKind.COMMAND, encode_command(Put(f"k{number}", str(number)))) for number in range(4)]
     entries = (Entry(1, EntryKind.NOOP, b""), *writes, Entry(2, EntryKind.CONFIG, encode_membership(GROUP)))
     log = SegmentedLog(path)
     log.append([Persist(1, HardState(3, "n2"), None, 1, entries)])

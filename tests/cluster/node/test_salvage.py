@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import CorruptLog, UsageError
-from cluster.core.kv.ops import Put, encode_write
+from cluster.core.kv.ops import Put, encode_command
 from cluster.core.kv.store import Store
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
@@ -24,7 +24,7 @@ COUNT = 40
 
 
 def entry(index: int) -> Entry:
-    return Entry(1, EntryKind.COMMAND, encode_write(Put(f"k{index}", "v" * 5_000)))
+    return Entry(1, EntryKind.COMMAND, encode_command(Put(f"k{index}", "v" * 5_000)))
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ import pytest
 from cluster.causes.claims import FaultStarted
 from cluster.causes.detector.claims import PhiReading, SuspicionStarted
 from cluster.causes.diagram_rows import HELD
-from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatSpread
+from cluster.causes.gossip.claims import HeartbeatComparison, HeartbeatProduced
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
@@ -84,7 +84,7 @@ async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
     assert (answer[SuspicionStarted].node, answer[SuspicionStarted].subject) == ("n1", "n3")
     assert answer[PhiReading].phi >= answer[PhiReading].threshold
     assert answer[HeartbeatProduced].node == "n3"
-    assert answer[HeartbeatSpread].process_state == "paused"
+    assert answer[HeartbeatComparison].process_state == "paused"
     assert answer[FaultStarted].fault == 1
 
 

@@ -71,7 +71,7 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
         Measurement(("e=1",), "FAIL", 10, 0.9),
         Measurement(("f=1",), "PASS", 0, 1.0),
     )
-    assert replace(FOUND, single_change_runs=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_changes == (
+    assert replace(FOUND, single_change_runs=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).decoy_candidates == (
         "c=1",
     )
 
@@ -84,7 +84,7 @@ def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: 
     varying = replace(FOUND, unmitigated=Measurement((), "FAIL", 11, 1.0), repeat_violations=(14, 15, 12))
     one = Measurement(("c=1",), "FAIL", violations, 1.0)
     assert varying.classify(one) == does
-    assert replace(varying, single_change_runs=(one,)).neutral_changes == (("c=1",) if 11 <= violations <= 15 else ())
+    assert replace(varying, single_change_runs=(one,)).decoy_candidates == (("c=1",) if 11 <= violations <= 15 else ())
 
 
 def test_local_measurements_override_the_shipped_ones(tmp_path: Path) -> None:
@@ -108,7 +108,7 @@ def test_shipped_effects_match_the_spec(found: Effects) -> None:
         assert value in levers[name].values
     assert (found.unmitigated.verdict, bool(found.minimal_fix)) == ("FAIL", True)
     assert {*found.minimal_fix} <= {*changes_to_fixed_variant(card)}
-    assert {*found.harmless} <= {*found.neutral_changes}
+    assert {*found.harmless} <= {*found.decoy_candidates}
 
 
 def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:

@@ -9,9 +9,9 @@ import pytest
 from cluster.core.types import SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.own_report import build_own_document, derive_own_verdict
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
 from cluster.telemetry.view import EMPTY
 from tests.tui.cli.test_own import started  # noqa: F401 - fixture
 from tests.tui.modes.own.sample_servers import sample_servers, split_brain
@@ -92,8 +92,8 @@ def test_error_is_one_line_that_names_the_cause(runs, capsys, line, code, cause)
 def build_report(lab):
     reporter = Reporter(EMPTY, ScriptTracker())
     reporter.feed(tuple(lab.events))
-    verdict = derive_own_verdict(reporter.view, ())
-    return build_own_document(reporter, verdict, int(verdict.code))
+    verdict = derive_user_node_verdict(reporter.view, ())
+    return build_user_node_report(reporter, verdict, int(verdict.code))
 
 
 def test_report_counts_elections_and_attributes_lost_writes():

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.core.kv.ops import Put, encode_write
+from cluster.core.kv.ops import Put, encode_command
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
@@ -20,7 +20,7 @@ from tui.cli import run
 def survivor(tmp_path: Path) -> Path:
     log = SegmentedLog(tmp_path / "n3")
     log.append(
-        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
+        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_command(Put("colour", "blue"))),))]
     )
     log.close()
     return tmp_path / "n3"

@@ -42,7 +42,7 @@ class Running:
 
     def start(self, name: str) -> None:
         file = self._folder / f"{name}.spec"
-        file.write_bytes(self.group.launch(name).payload)
+        file.write_bytes(self.group.build_launch(name).payload)
         environment = {**os.environ, "PYTHONPATH": str(ROOT)}
         process = subprocess.Popen(
             [sys.executable, "-P", "-m", "cluster.node", str(file)], env=environment, stderr=subprocess.DEVNULL

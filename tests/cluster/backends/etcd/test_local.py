@@ -52,7 +52,7 @@ class Members:
         self.heard.set()
 
     def start(self, name: str) -> None:
-        argv = [sys.executable, "-P", "-c", BECOME, self.group.launch(name).payload.hex()]
+        argv = [sys.executable, "-P", "-c", BECOME, self.group.build_launch(name).payload.hex()]
         environment = {**os.environ, "PYTHONPATH": str(ROOT)}
         self.processes[name] = subprocess.Popen(argv, env=environment, stdout=self._log, stderr=self._log)
         self.group.on_process_report(Started(name, self.processes[name].pid, now_us()))
@@ -158,7 +158,7 @@ def test_leader_is_taken_from_the_members_own_status(members: Members) -> None:
 def test_members_dial_the_given_peer_urls(tmp_path: Path) -> None:
     group = EtcdGroup(GroupSpec(("kv1", "kv2"), (1, 2, 3, 4), tmp_path, seed=1), lambda *_: None, "etcd")
     assert group.peers == ("http://127.0.0.1:3", "http://127.0.0.1:4")
-    through = argv_of(group.launch("kv2", ("http://127.0.0.1:5", "http://127.0.0.1:6")))
+    through = argv_of(group.build_launch("kv2", ("http://127.0.0.1:5", "http://127.0.0.1:6")))
     assert through["--initial-cluster"] == "kv1=http://127.0.0.1:5,kv2=http://127.0.0.1:6"
     assert (through["--listen-peer-urls"], through["--initial-advertise-peer-urls"]) == (
         "http://127.0.0.1:4",
@@ -166,7 +166,7 @@ def test_members_dial_the_given_peer_urls(tmp_path: Path) -> None:
     )
     alone = EtcdGroup(GroupSpec(("kv1",), (1, 2), tmp_path, seed=1), lambda *_: None, "etcd")
     assert alone.peers == ()
-    assert argv_of(alone.launch("kv1", alone.urls))["--initial-cluster"] == "kv1=http://127.0.0.1:2"
+    assert argv_of(alone.build_launch("kv1", alone.urls))["--initial-cluster"] == "kv1=http://127.0.0.1:2"
 
 
 _FAILS_OVER = """
@@ -224,7 +224,7 @@ def test_timers_satisfy_etcds_constraints_at_every_scale(
     group = EtcdGroup(
         GroupSpec(("kv1",), (1, 2), tmp_path, seed=1, scale=scale, options=timers), lambda *_: None, "etcd"
     )
-    given = argv_of(group.launch("kv1"))
+    given = argv_of(group.build_launch("kv1"))
     assert (int(given["--heartbeat-interval"]), int(given["--election-timeout"])) == (heartbeat_ms, 5 * heartbeat_ms)
 
 

@@ -24,7 +24,7 @@ class Pair:
 
     def start(self) -> None:
         for name in ("redis1", "redis2"):
-            server = msgspec.msgpack.decode(self.group.launch(name).payload, type=Server)
+            server = msgspec.msgpack.decode(self.group.build_launch(name).payload, type=Server)
             follow = () if not server.primary else ("--replicaof", "127.0.0.1", str(self._ports.ports[0]))
             self.processes.append(
                 subprocess.Popen((*server.argv, *follow), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

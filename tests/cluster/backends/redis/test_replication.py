@@ -52,5 +52,5 @@ def test_replica_follows_its_primary_through_a_proxy(tmp_path: Path) -> None:
         GroupSpec(("redis1", "redis2"), (7001, 7002), tmp_path, seed=1, options={"replicate": True}), lambda *_: None
     )
     through = "redis://:x@127.0.0.1:7099/0"
-    assert msgspec.msgpack.decode(group.launch("redis2", (through,)).payload, type=Server).primary == through
-    assert msgspec.msgpack.decode(group.launch("redis1", (through,)).payload, type=Server).primary == ""
+    assert msgspec.msgpack.decode(group.build_launch("redis2", (through,)).payload, type=Server).primary == through
+    assert msgspec.msgpack.decode(group.build_launch("redis1", (through,)).payload, type=Server).primary == ""

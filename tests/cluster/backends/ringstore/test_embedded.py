@@ -23,7 +23,7 @@ async def test_nodes_have_the_names_of_their_processes(tmp_path: Path) -> None:
     """Node IDs equal process names, so logs and traces need no translation."""
     heard: asyncio.Queue = asyncio.Queue()
     group = prepare(asked(tmp_path), lambda *trace: heard.put_nowait(trace))
-    spec = msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec)
+    spec = msgspec.msgpack.decode(group.build_launch("db2").payload, type=StoreSpec)
     assert (spec.node, tuple(spec.ring), tuple(spec.ports)) == ("db2", ("db1", "db2"), ("db1", "db2"))
     await group.open()
     _, writer = await asyncio.open_unix_connection(tmp_path / "control.sock")
@@ -41,7 +41,7 @@ def test_seeds_are_discovered_from_the_second_start_on(
     seeds: str, first: object, again: object, tmp_path: Path
 ) -> None:
     group = prepare(asked(tmp_path, seeds=seeds), lambda *trace: None)
-    specs = [msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec) for _ in range(2)]
+    specs = [msgspec.msgpack.decode(group.build_launch("db2").payload, type=StoreSpec) for _ in range(2)]
     assert [spec.seed_nodes if spec.needs_seed_node else None for spec in specs] == [first, again]
     for spec in specs:  # running nodes also maintain the registry
         assert (spec.registry is not None) == (seeds == "registry")

@@ -22,7 +22,7 @@ from cluster.core.kv.ops import (
     Revoke,
     Stamped,
     Txn,
-    encode_write,
+    encode_command,
 )
 from cluster.core.kv.store import Store
 from cluster.core.types import SECOND
@@ -30,7 +30,7 @@ from cluster.core.types import SECOND
 
 def apply(store: Store, *commands: Command) -> list[Reply]:
     """Apply `commands` as the store's next entries, and return the replies."""
-    return [store.apply(store.applied + 1, 1, 1, encode_write(command)) for command in commands]
+    return [store.apply(store.applied + 1, 1, 1, encode_command(command)) for command in commands]
 
 
 def done(store: Store, *commands: Command) -> list[Reply]:
@@ -80,4 +80,4 @@ def mixture(seed: int, count: int) -> Iterator[bytes]:
                 opened.append(index)
             case _:
                 command = Stamped(time_us, InSession(lease, rng.randrange(5, 8), 5, Put(key, value)))
-        yield encode_write(command) if rng.random() < 0.97 else b"\xc1" + value.encode()
+        yield encode_command(command) if rng.random() < 0.97 else b"\xc1" + value.encode()

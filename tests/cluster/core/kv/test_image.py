@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from cluster.core.errors import NewerFormat, ProtocolError
 from cluster.core.kv.image import IMAGE_VERSION
-from cluster.core.kv.ops import Cas, Compact, Delete, Grant, InSession, OpenSession, Put, Stamped, Write, encode_write
+from cluster.core.kv.ops import Cas, Compact, Delete, Grant, InSession, OpenSession, Put, Stamped, Write, encode_command
 from cluster.core.kv.store import Store
 from cluster.core.types import SECOND
 from tests.cluster.core.kv.entries import applied
@@ -31,7 +31,7 @@ def test_loaded_store_behaves_like_the_dumped_one(before: list[Write], after: li
     other = Store.load(one.dump())
     assert other.dump() == one.dump()
     for write in after:
-        index, data = one.applied + 1, encode_write(write)
+        index, data = one.applied + 1, encode_command(write)
         assert one.apply(index, 2, 1, data) == other.apply(index, 2, 1, data)
     assert (other.applied, other.digest, other.revision, len(other)) == (
         one.applied,
@@ -47,9 +47,9 @@ def test_key_creation_order_does_not_affect_the_image() -> None:
         applied(Put("a", "1"), Put("b", "1"), Delete("a"), Put("a", "2")),
         applied(Put("a", "1"), Put("b", "1")),
     )
-    other.apply(3, 1, 1, encode_write(Delete("a")))
+    other.apply(3, 1, 1, encode_command(Delete("a")))
     other = Store.load(other.dump())
-    other.apply(4, 1, 1, encode_write(Put("a", "2")))
+    other.apply(4, 1, 1, encode_command(Put("a", "2")))
     assert one.dump() == other.dump()
 
 

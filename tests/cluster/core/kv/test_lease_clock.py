@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.kv.lease_clock import PROPOSAL_RETRY_US, LeaseClock
-from cluster.core.kv.ops import Grant, Stamped, decode_write
+from cluster.core.kv.ops import Grant, Stamped, decode_command
 from cluster.core.types import SECOND, Micros
 
 
@@ -41,7 +41,7 @@ def test_time_without_a_leader_does_not_count() -> None:
 
 
 def test_time_dependent_writes_are_stamped() -> None:
-    assert decode_write(LeaseClock().encode_with_timestamp(Grant(SECOND), 5, TimedStore(9))) == Stamped(
+    assert decode_command(LeaseClock().encode_with_timestamp(Grant(SECOND), 5, TimedStore(9))) == Stamped(
         9, Grant(SECOND)
     )
 
@@ -53,7 +53,7 @@ def test_timestamp_is_proposed_once_when_an_expiry_is_due() -> None:
     assert clock.next_expiry_entry(SECOND - 1, waiting) is None
     entry = clock.next_expiry_entry(SECOND, waiting)
     assert entry is not None
-    told = decode_write(entry)
+    told = decode_command(entry)
     assert isinstance(told, Stamped)
     assert told.at_us >= SECOND
     assert clock.next_expiry_entry(SECOND + 1, waiting) is None  # under way

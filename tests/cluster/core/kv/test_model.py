@@ -33,7 +33,7 @@ from cluster.core.kv.ops import (
     TxnResponse,
     TxnStep,
     Write,
-    encode_write,
+    encode_command,
 )
 from cluster.core.kv.store import Store
 from cluster.core.types import SECOND
@@ -160,7 +160,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.store, self.model = Store(), Model()
 
     def apply(self, command: Write | Compact | Stamped) -> Reply:
-        return self.store.apply(self.store.applied + 1, 1, 1, encode_write(command))
+        return self.store.apply(self.store.applied + 1, 1, 1, encode_command(command))
 
     @initialize(ttls=st.lists(st.integers(1, 5), min_size=2, max_size=2))
     def some_leases(self, ttls: list[int]) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.check.live_checker import check
 from cluster.check.violation import OK, VIOLATED
-from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Put, Reply, SessionOpened, encode_write
+from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Put, Reply, SessionOpened, encode_command
 from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.kv.store import Store
 from cluster.core.policy import ClientPolicy
@@ -51,7 +51,7 @@ class World:
         return self.lines
 
     def apply(self, write: Put | Cas | InSession | OpenSession) -> Reply:
-        return self.store.apply(self.store.applied + 1, 1, 1, encode_write(write))
+        return self.store.apply(self.store.applied + 1, 1, 1, encode_command(write))
 
     def begin(self, client: Client) -> None:
         luck = self.rng.random()

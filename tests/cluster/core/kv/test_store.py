@@ -8,14 +8,14 @@ from hypothesis import strategies as st
 
 from cluster.core.errors import InvariantViolation, ProtocolError
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX
-from cluster.core.kv.ops import Cas, Delete, KeyValue, Put, Reply, Write, decode_write, encode_write
+from cluster.core.kv.ops import Cas, Delete, KeyValue, Put, Reply, Write, decode_command, encode_command
 from cluster.core.kv.store import Store
 from cluster.core.types import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from tests.cluster.examples import scaled_examples
 
 
 def apply(store: Store, *writes: Write) -> list[Reply]:
-    return [store.apply(store.applied + 1, 1, 1, encode_write(write)) for write in writes]
+    return [store.apply(store.applied + 1, 1, 1, encode_command(write)) for write in writes]
 
 
 def test_revision_and_version_count_what_changed() -> None:
@@ -53,14 +53,14 @@ def test_a_scan_too_large_for_a_frame_fails_instead_of_answering_with_less() -> 
     assert store.scan("k1", 3).outcome == "ok"
 
 
-@pytest.mark.parametrize("data", [b"\xff", b"\x00garbage", b"\x93\xa3put", encode_write(Put("k", "v"))[:-1]])
+@pytest.mark.parametrize("data", [b"\xff", b"\x00garbage", b"\x93\xa3put", encode_command(Put("k", "v"))[:-1]])
 def test_malformed_entry_fails_deterministically_and_counts_as_applied(data: bytes) -> None:
     one, two = Store(), Store()
     assert one.apply(1, 1, 1, data) == two.apply(1, 1, 1, data)
-    assert one.apply(2, 1, 1, encode_write(Put("a", "1"))).outcome == "ok"
+    assert one.apply(2, 1, 1, encode_command(Put("a", "1"))).outcome == "ok"
     assert one.applied == 2
     with pytest.raises(ProtocolError):
-        decode_write(data)
+        decode_command(data)
 
 
 def test_an_oversized_write_that_reached_the_log_fails_without_effect() -> None:
@@ -85,7 +85,7 @@ def test_the_digest_covers_index_term_kind_and_data() -> None:
             store.apply(index, term, kind, data)
         return store.digest
 
-    put = encode_write(Put("a", "1"))
+    put = encode_command(Put("a", "1"))
     digests = [
         digest((1, 0, b"")),
         digest((2, 0, b"")),
@@ -117,6 +117,6 @@ def test_the_store_behaves_like_a_dictionary_however_it_is_scanned(writes: list[
             model.pop(write.key, None)
         elif model.get(write.key) == write.expect:
             model[write.key] = write.value
-        assert decode_write(encode_write(write)) == write
+        assert decode_command(encode_command(write)) == write
     assert dict(store.scan("", 100).items) == model
     assert [key for key, _ in store.scan("", 100).items] == sorted(model)

@@ -29,7 +29,7 @@ from cluster.core.kv.ops import (
     Txn,
     Unwatch,
     Watch,
-    encode_write,
+    encode_command,
 )
 from cluster.core.kv.store import Store
 from cluster.core.kv.validation import (
@@ -133,7 +133,7 @@ def test_invalid_operations_are_rejected(operation: Operation | Command) -> None
 )
 def test_invalid_command_in_the_log_fails_without_effect(command: Command) -> None:
     store = Store()
-    assert store.apply(1, 1, 1, encode_write(command)).outcome == "fail"
+    assert store.apply(1, 1, 1, encode_command(command)).outcome == "fail"
     assert (store.revision, len(store), len(store.leases), len(store.sessions)) == (0, 0, 0, 0)
 
 

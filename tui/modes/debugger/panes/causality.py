@@ -168,7 +168,7 @@ def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
     """Yield the IDs of the messages that `turn` sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     for explainer in trace.protocols.explainers:
-        yield from explainer.find_deferred_messages(trace, turn)
+        yield from explainer.find_caused_messages(trace, turn)
     if turn.writes:
         later = islice(
             (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node),

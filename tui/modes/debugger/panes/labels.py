@@ -16,7 +16,7 @@ from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram_rows import DiagramRow, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.rendering import describe_leadership
-from cluster.causes.raft.observations import carried_entry_range, effects_of
+from cluster.causes.raft.summaries import build_raft_effects, carried_entry_range
 from cluster.causes.rendering import format_violation
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
@@ -168,7 +168,7 @@ def outcome_labels(turn: Turn) -> tuple[str, ...]:
     """Return the labels for what a message changed in its receiver, such as "leads term 2"."""
     if turn.is_observed:
         return ()
-    role = effects_of(turn).role
+    role = build_raft_effects(turn).role
     if role is not None and role.after == "leader":
         return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
     return gossip_event_labels(turn) or (describe_effects(PROTOCOLS, turn),)
@@ -211,6 +211,6 @@ def describe_vote_reason(trace: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
     assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
     sender = trace.sending_turn(sent.number)
-    votes = () if sender is None else effects_of(find_deciding_turn(trace, sent, sender)).votes
+    votes = () if sender is None else build_raft_effects(find_deciding_turn(trace, sent, sender)).votes
     causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)
     return next((describe_vote(cause) for cause in causes if cause is not None), "reason not traced")

@@ -16,8 +16,8 @@ from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT,
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.descriptions import describe_membership_change
-from cluster.causes.raft.observations import carried_entry_range
 from cluster.causes.raft.rendering import format_entry_range
+from cluster.causes.raft.summaries import carried_entry_range
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged

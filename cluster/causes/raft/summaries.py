@@ -96,7 +96,7 @@ def is_election_timeout(turn: Turn) -> bool:
     )
 
 
-def effects_of(turn: Turn) -> RaftEffects:
+def build_raft_effects(turn: Turn) -> RaftEffects:
     """Return a turn's role change, new leader, votes, log truncation and new commit index."""
     if turn.input_kind in (START, TRACE_STARTED):  # these turns only report the existing state
         return RaftEffects()
@@ -144,7 +144,7 @@ def add_raft_details(handled: InputHandled, turn: Turn) -> InputHandled:
         input = RaftTimerInput(is_election_timeout(turn))
     elif isinstance(input, ClientInput) and (requests := client_requests(turn)):
         input = replace(input, first=summarize_operation(requests[0].operation))
-    return replace(handled, input=input, effects=effects_of(turn))
+    return replace(handled, input=input, effects=build_raft_effects(turn))
 
 
 def build_node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:

@@ -28,7 +28,7 @@ _SHARED_FIELDS = (
 )
 
 
-def derive_own_verdict(
+def derive_user_node_verdict(
     view: ClusterView, line_results: Sequence[LineResult], *, is_interactive: bool = False, environment_error: str = ""
 ) -> RunVerdict:
     """Return the verdict of the run.
@@ -69,7 +69,7 @@ def verdict_name(view: ClusterView, exit_code: int) -> str:
     return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
 
-def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
+def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
     """Return the JSON report as a dict. `exit_code` equals `verdict.code` unless the user interrupted the run."""
     view = reporter.view
     lab = view.lab
