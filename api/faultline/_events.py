@@ -1,7 +1,7 @@
-"""The public events of a lab, and their translation from telemetry.
+"""The public events of a lab (a local test cluster), translated from its internal telemetry events.
 
-Invariant: these classes are stable. A later release may add classes and append fields, but changes none. Telemetry
-itself is not public.
+Invariant: these classes are stable. A later release may add classes and append fields, but never changes existing
+ones. The telemetry events have no such guarantee.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class NodeChanged(Event):
 
 @dataclass(frozen=True, kw_only=True)
 class FaultStarted(Event):
-    """A fault started. In `command`, roles such as `leader` are replaced with nodes."""
+    """A fault started. `command` names nodes instead of roles: "pause n2" rather than "pause leader"."""
 
     id: int
     command: str

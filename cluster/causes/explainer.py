@@ -3,7 +3,7 @@
 The debugger reads a trace of numbered steps. For example, Raft's explainer lets the user search the trace for
 `role leader` and ask `why commit 21`.
 
-- A `Turn` is one node's handling of one input, such as a message or a timer. Most steps have one.
+- A `Turn` is one node's handling of one input, such as a message or a timer. Most steps consist of one turn.
 - A `Pattern` is a parsed search, such as `role leader` or `commit 21`.
 - A `Claim` is one line of an answer, such as "n2 votes for n1".
 
@@ -80,15 +80,18 @@ class Explainer:
     and the exports. When a method returns None, the debugger uses its default behaviour.
 
     Attributes:
+        message_kinds: The types of message that the protocol sends.
         message_fields: The parts of a message's payload that a search can compare, as in `with term > 1`.
         events: The events that the user can search for.
         state_fields: The node's state variables that the trace records, with their initial values. The debugger
             itself reads three of them, if present:
-            - "role": A node leads if the value is "leader". A search for a node name, as in `to n1`, finds its changes.
+            - "role": The node's role. The value "leader" marks the node as a leader.
             - "term": If several nodes lead, commands treat the one with the highest term as the leader.
-            - "leader": The leader that the node follows. A search for a node name finds its changes too.
+            - "leader": The leader that the node follows.
+            A search for a node name, as in `to n1`, finds the changes of "role" and "leader".
         notable_fields: The state fields that are so important that the diagram draws every message that changes one.
-        durable_fields: The state fields that survive a restart. A non-initial value at startup shows an earlier run.
+        durable_fields: The state fields that survive a restart. If a node starts with a non-initial value in one of
+            them, the debugger concludes that the trace lacks the node's earlier turns.
         listing_names: The listings that `build_listing` offers, such as "log" for `show n1 log`.
         invariants: The invariants that `explain_violation` handles.
         indexes: The `TraceIndex` classes that the trace keeps up to date for this protocol.
@@ -158,7 +161,7 @@ class Explainer:
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """Find the causes of a violation. By default, the causes of its step are listed."""
+        """Find the causes of a violation. The default lists the causes of the step at which it occurred."""
         return None
 
     # ---- node state ---------------------------------------------------------------------------------------------

@@ -56,11 +56,14 @@ class ProtocolSet:
         self._explainer_by_kind[kind.name] = explainer
 
     def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
-        """Check whether the sequence diagram may hide a message in a summary row. `lost` is its loss, if any."""
+        """Check whether the sequence diagram may hide a message in a summary row.
+
+        If the message was lost, `lost` describes the loss.
+        """
         return self.message_kinds[sent.kind].prominence is not Prominence.DRAWN
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:
-        """Return the explainer that lists an invariant, or else the first one."""
+        """Return the explainer that handles `invariant`. If none does, return the first explainer."""
         return next((each for each in self.explainers if invariant in each.invariants), self.explainers[0])
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:

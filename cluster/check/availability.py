@@ -50,7 +50,7 @@ class Availability(msgspec.Struct, frozen=True):
 
     @property
     def unavailable_ms(self) -> int:
-        """Total time in outages, whole milliseconds."""
+        """The total duration of all outages, in whole milliseconds."""
         return self.total_outage_us // MS
 
 

@@ -9,7 +9,7 @@ runs on a separate *storage thread* instead, which passes the token to a callbac
 
 Invariants:
 - Nothing is reported durable before it is on the device.
-- A real disk error ends the node. After a failed fsync the disk's content is unknown, and a retry would only appear to
+- A real disk error stops the node. After a failed fsync the disk's content is unknown, and a retry would only appear to
   succeed.
 """
 
@@ -86,7 +86,7 @@ class Storage:
         self._thread.start()
 
     def submit(self, persist: Persist, lab_us: Micros) -> None:
-        """Queue a request for the next `write`."""
+        """Queue a request for the next `write`. `lab_us` is the current time on `lab_clock`."""
         if len(self._pending) >= PENDING_REQUESTS_MAX:
             self._on_failure(f"write queue full: {PENDING_REQUESTS_MAX} writes are pending")
             return

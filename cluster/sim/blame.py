@@ -30,7 +30,7 @@ def can_blame(setup: Setup) -> bool:
 
 
 def find_culprit_step(setup: Setup, invariant: str, detected_at_step: int) -> Blame:
-    """Find the step that causes the violation of invariant `invariant`, which was detected at step `detected_at_step`.
+    """Find the step that causes the violation of `invariant` that was detected at `detected_at_step`.
 
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
     """

@@ -1,4 +1,7 @@
-"""The simulated clients that a script or the debugger adds to the workload."""
+"""The simulated clients that a command script or the debugger adds to a simulation.
+
+They run alongside the *workload clients*, which generate random operations.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clien
 class SteadyWriter(Client):
     """Writes at a fixed rate and fails over quickly, so that a script can tell whether writes have stopped.
 
-    The other clients are unsuitable for this, because they can go a second without writing even in a healthy cluster.
+    Workload clients are unsuitable for this, because they can go a second without writing even in a healthy cluster.
     """
 
     def __init__(self, world: World, number: int) -> None:
@@ -75,7 +78,7 @@ class SingleOperationClient(Client):
         return self._requested_operation
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
-        """Remember nothing, so that a user's key is never mistaken for one of the workload's slots."""
+        """Remember nothing, so that a user's key is never mistaken for a key whose writes the workload tracks."""
 
     def _write_history_line(self, *_: object) -> None:
         """Record nothing: a user may write the same value twice, which the checker's history does not allow."""

@@ -51,7 +51,10 @@ class FaultInjector:
         self.reconcile()
 
     def announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:
-        """Emit `FaultBegan` for a new fault, or again for one whose deadline or targets have changed."""
+        """Emit `FaultBegan` for a fault. Call this again whenever the fault's deadline or targets change.
+
+        If targets were removed from the fault, `changed_us` is the time of the removal.
+        """
         self._event_hub.emit(
             FaultBegan(
                 at_us=fault.began_us,

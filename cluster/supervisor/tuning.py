@@ -33,7 +33,7 @@ from cluster.telemetry.view import UNDOABLE_TUNINGS_MAX
 
 
 class _TuneEdit(msgspec.Struct, frozen=True, eq=False):
-    """A `tune` command from the client `issuer`."""
+    """A `tune` command. `issuer` names the client, such as a dashboard, that sent it to the lab."""
 
     changes: tuple[TuningChange, ...]
     issuer: str

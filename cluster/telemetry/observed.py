@@ -81,8 +81,8 @@ class Delivered(msgspec.Struct, frozen=True, gc=False):
 
     Attributes:
         sender: A node, `traffic.CLIENTS`, or a store that the router provides, such as lin-kv.
-        is_notable: Whether to show the message even if it is routine. This is set if the user manipulated the message,
-            or delivered it by single-stepping the lab.
+        is_notable: Whether to show the message even if `message.is_routine` is true. This is set if the user acted on
+            the message, for example by holding or editing it, or delivered it by single-stepping the cluster.
     """
 
     sender: str

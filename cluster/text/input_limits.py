@@ -23,14 +23,14 @@ RECORDING_BYTES_MAX: Final = 2048 * MIB  # above the size at which a lab stops r
 HISTORY_BYTES_MAX: Final = 512 * MIB
 HISTORY_LINES_MAX: Final = 20_000_000
 HISTORY_RECORD_CHARS_MAX: Final = 4 * MIB
-HISTORY_PREAMBLE_RECORDS_MAX: Final = 100_000  # records without a process before the first operation
+HISTORY_PREAMBLE_RECORDS_MAX: Final = 100_000  # non-operation records at the start of a history
 
-# A history that repeats a single operation compresses about 300:1, and a run of one character about 1000:1.
+# A history that repeats a single operation compresses about 300:1, and one repeated character about 1000:1.
 GZIP_RATIO_MAX: Final = 500  # decompressed size divided by compressed size
 GZIP_RATIO_EXEMPT_BYTES: Final = 16 * MIB  # the ratio is not checked up to this decompressed size
 PIPE_WRITER_TIMEOUT_S: Final = 3  # how long to wait for a named pipe to get a writer
 
-# Documents.
+# The contents of a file.
 NESTING_MAX: Final = 64
 NUMBER_DIGITS_MAX: Final = 40
 HISTORY_VALUE_DIGITS_MAX: Final = 4_300  # Python's default limit for converting text to an integer
@@ -38,7 +38,7 @@ SPEC_NUMBER_MAX: Final = 2**64 - 1  # the magnitude of a number in an incident s
 TOML_ITEMS_MAX: Final = 100_000
 JSON_ITEMS_MAX: Final = 8_000_000
 
-# Server files.
+# Server files, which define a cluster of real servers such as etcd.
 SERVERS_MAX: Final = 32
 SERVER_PORTS_MAX: Final = 8  # per server
 SERVER_EXPANDED_CHARS_MAX: Final = 1_000_000  # all strings of all servers, after placeholders are replaced

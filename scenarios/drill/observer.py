@@ -1,7 +1,8 @@
 """Converts the records of an incident run into what a drill's trainee can observe, during the run and afterwards.
 
 A drill runs the incident many times, and presents each run to the trainee as a *batch* of requests. The result for one
-run is therefore a `BatchObservation`: log lines, process states and metrics.
+run is therefore a `BatchObservation`: log lines, process states and metrics. A *record* is a JSON line that one of the
+run's processes wrote.
 
 Invariants:
 
@@ -32,7 +33,7 @@ from scenarios.verdict.term_evaluators import SourceRecord, wrap_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
-# The fields that the record writer adds to every record, by record folder. Log lines omit them.
+# For each subdirectory in which a run stores records, the fields that are added to every record. Log lines omit them.
 _BOOKKEEPING_FIELDS = {
     "history": frozenset({"time", "process", "index", "type"}),
     "ledger": frozenset({"process", "prev_sha", "seq", "row", "kind"}),
@@ -185,8 +186,8 @@ def observe_run(run_dir: Path, spec: IncidentSpec) -> BatchObservation:
 def _request_id(record: SourceRecord) -> str:
     """Return the ID of the request that a record belongs to, or "".
 
-    A client numbers its requests, and a server records the caller and that number. The number is padded so that a
-    search for one ID does not find longer ones.
+    A client numbers its requests, and a server records the caller and that number. The ID combines both, as in
+    "w1-0007". The number is padded so that a search for request 7 does not also find request 70.
     """
     line = record.line
     caller, request = line.get("caller"), line.get("request")

@@ -5,7 +5,7 @@ into one `LinkRule`. The rule is enforced by the link's *injector*: its proxy, o
 implements itself, the servers at its ends.
 
 Each fault is a `FaultStep`, an entry of the run's fault schedule. When it starts or ends, `LinkFaults` sends a new
-version of the rules to the affected injectors. It logs the start or end once all of them have acknowledged it.
+version of the rules to the affected injectors. It logs the start or end once they have all acknowledged that version.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class LinkFaults:
         return rules_by_link(self._active.values(), self._resets)
 
     def resend_rules(self, process: str) -> None:
-        """Resend the current rules to a process that has just connected, if it is an injector that was restarted."""
+        """Resend the current rules to `process` after it has restarted. Do nothing if it is not an injector."""
         for injector in self._injectors:
             if injector.name == process and self._version:
                 injector.apply(self._version, self._rules_for_injector(injector))

@@ -33,7 +33,8 @@ def probe_external_servers(
 ) -> float:
     """Check that the given servers are reachable and support the runs, and return the time scale to use.
 
-    The time scale multiplies all of the incident's durations. The result is `scale`, or more if etcd's leases need it.
+    The time scale multiplies all of the incident's durations. The requested one, `scale`, is increased if
+    etcd would otherwise round up the incident's lease TTL, which would make locks expire too late.
 
     Raises:
         UsageError: A run needs something that the servers do not support.
@@ -87,9 +88,10 @@ def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: floa
 
 
 def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], overrides: BackendOverrides) -> None:
-    """Raise `UsageError` if the given servers cannot be frozen, because their leases and TTLs would keep expiring.
+    """Raise `UsageError` if a manual run cannot freeze the given servers.
 
-    A manual run freezes its processes and its clock while the user decides on each fault (`fault_prompt`).
+    In a manual run, the user decides on each fault, and all processes and the clock are frozen in the meantime
+    (`fault_prompt`). External servers and a real etcd cannot be frozen: their leases and TTLs would keep expiring.
     """
     for name, backend in needed_backends(spec.backends, settings).items():
         if name in overrides and substitute_program(backend, overrides[name]) in ("", "etcd"):

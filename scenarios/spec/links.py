@@ -1,15 +1,15 @@
 """The `[[link]]` tables of an incident spec, and the proxies that they require.
 
-A table routes a connection through a proxy process, so that network faults can affect it in either direction. For
-example, between the worker w1 and Redis:
+Each of these TOML tables routes a connection through a proxy process, so that network faults can affect the connection
+in either direction. For example, this table puts a proxy between the worker w1 and Redis:
 
     [[link]]
     src = "w1"
     dst = "redis"
 
 `dst` may name a backend, which is a group of servers: `kv` stands for `kv1`, `kv2` and so on. Connections between the
-servers of one backend need no table. The servers of a built-in backend apply faults themselves, and each server of a
-real etcd gets a proxy automatically.
+servers of one backend need no table. faultline's own (*built-in*) servers apply faults themselves, and each server of
+a real etcd gets a proxy automatically.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ class ProxyRoute(msgspec.Struct, frozen=True):
 
 
 class PeerProxyRoute(ProxyRoute, frozen=True):
-    """The connections to the server `dst` from all other `servers` of its backend. `src` names the backend."""
+    """The route to the server `dst` from its peers, the other `servers` of its backend. `src` names the backend."""
 
     servers: tuple[str, ...] = ()
 

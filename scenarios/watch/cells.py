@@ -1,4 +1,4 @@
-"""Computes and formats the value of one table cell or counter.
+"""Computes and formats the value of one table cell or counter in the live view of an incident run.
 
 A *counter* is a single value for a whole incident run. A *record* is a JSON line that one of the run's processes wrote.
 
@@ -16,12 +16,17 @@ from scenarios.watch.messages import Record, record_time_ns
 from scenarios.watch.run_view import Cell
 
 VALUE_CHARS_MAX = 20  # characters of a value that are displayed
-LETTERS_MAX = 100  # a column that shows one letter per record (`show = "each FIELD"`) keeps the newest letters
-JOINED_WORDS_CHARS_MAX = 200  # a column that joins one word per record (`show = "words FIELD"`) keeps the start
+# With `show = "each FIELD"`, a column appends one letter per record. It keeps this many of the newest letters.
+LETTERS_MAX = 100
+# With `show = "words FIELD"`, a column appends one word per record. It stops growing at this many characters.
+JOINED_WORDS_CHARS_MAX = 200
 
 
 def update_cell(previous: Cell | None, definition: Column | ColumnStage, kind: str, record: Record) -> Cell:
-    """Return a cell after a record of type `kind` that matches `definition`. `previous` is None for a new cell."""
+    """Return the cell `previous` updated with `record`, which has the type `kind` and matches `definition`.
+
+    `previous` is None for a new cell.
+    """
     at_ns = record_time_ns(record)
     if isinstance(definition, ColumnStage):
         if previous is not None and at_ns < previous.at_ns:

@@ -34,7 +34,7 @@ from tui.cli.launcher_name import with_launcher_name
 
 
 class RunSummary(Protocol):
-    """The part of a debugged run that the report needs: the number of steps so far, and its violation, if any."""
+    """The part of a debugged run that `run_and_report` needs: the number of steps so far, and its violation, if any."""
 
     @property
     def steps_available(self) -> int: ...

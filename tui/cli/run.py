@@ -1,4 +1,4 @@
-"""`faultline run SLUG`: run one variant of an incident and report its verdict."""
+"""`faultline run SLUG`: run the broken or the fixed variant of an incident, and report its verdict."""
 
 from __future__ import annotations
 

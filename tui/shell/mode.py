@@ -9,7 +9,7 @@ feature consists of:
 - Optionally, a `ModeView`, which holds the data that its screens show. By default they show the `ClusterView`.
 
 Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
-imports its controller and legend inside the methods that return them.
+imports its controller and its help legend only inside `create_controller` and `help`.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ class Footer(NamedTuple):
     """The row of keys at the bottom of a mode's screens. The shell omits the actions that are unavailable to the user.
 
     Attributes:
-        groups: Groups of keys from left to right, each mapping action names to priorities. A narrow footer drops
-            the largest numbers first.
+        groups: Groups of keys from left to right, each mapping action names to priorities. A narrow footer first
+            drops the keys with the largest priority numbers.
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
         always_separated: Whether to keep the separators between groups even if fewer keys then fit.

@@ -1,6 +1,8 @@
-"""A Redis client for Lua scripts, simple reads and replication commands. Import it only in processes that need it.
+"""A Redis client for Lua scripts, simple reads and replication commands.
 
-Commands have no socket timeout, so that a paused process does not find its connections timed out when it resumes.
+This module loads redis-py, so import it only in processes that use Redis.
+
+Commands have no socket timeout, so that the connections of a paused client process are still usable when it resumes.
 Callers apply their own timeouts.
 """
 
@@ -16,7 +18,7 @@ from cluster.core.errors import EnvironmentFailed
 
 CONNECT_TIMEOUT_S = 5.0
 CONNECTIONS_MAX = 64
-# The prefix of every key that a run writes. Permissions on this prefix are sufficient.
+# The prefix of every key that faultline writes. The Redis user needs access to no other keys.
 KEY_PREFIX = "faultline:"
 _WRITE_TEST_SCRIPT = "redis.call('set', KEYS[1], '', 'PX', 1000) return redis.call('del', KEYS[1])"
 
@@ -101,9 +103,9 @@ class RedisClient:
 
 
 async def check(url: str) -> int:
-    """Verify that a run can write keys at `url`, or raise `EnvironmentFailed`.
+    """Verify that faultline can write keys at `url`, or raise `EnvironmentFailed`.
 
-    Every backend's `check` returns the server's minimum lease TTL. Redis has no minimum, so this one returns 0.
+    Return the server's minimum lease TTL, as the check for etcd does. Redis has no minimum, so the result is 0.
     """
     client = RedisClient(url)
     try:

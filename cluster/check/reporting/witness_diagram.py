@@ -7,8 +7,8 @@ A *history position* is the place of an invocation or a return in the order of e
 Invariants:
 - No line exceeds `width`, whatever names and values the history has.
 - The horizontal axis shows order, not duration. Each invocation and return gets its own column if there is room.
-- A value is never silently truncated, because it would look like another value. One that does not fit in its lane
-  appears in the table, wrapped. A very long one has its middle replaced by a count of the omitted characters.
+- A value is never silently truncated, because it would look like another value. A value that does not fit in its lane
+  is wrapped in the table. The middle of a very long value is replaced by a count of the omitted characters.
 """
 
 from __future__ import annotations

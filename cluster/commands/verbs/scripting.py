@@ -142,7 +142,7 @@ def _parse_expect(line: Line) -> Expect:
 
 
 def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
-    """Parse `TARGETS [not] STATE` into (state, targets, negated). In `n1 leader`, the last word is the state."""
+    """Parse `TARGETS [not] STATE` into (state, targets, negated), as in `n1 not up` or `n1 leader`."""
     expected = f"a node state ({', '.join(NODE_STATES)})"
     limit_index = next(
         (position for position, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words)
@@ -166,7 +166,7 @@ def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
 
 
 def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:
-    """Parse `within 2s` or `for 5s` into (within_us, for_us). The other one is 0."""
+    """Parse `within 2s` or `for 5s` into (within_us, for_us). The limit that is not given is 0."""
     word = line.take("'within 2s' or 'for 5s'")
     if word.key not in _DURATION_WORDS:
         raise invalid_word(word, "'within 2s' or 'for 5s'")

@@ -1,7 +1,7 @@
 """Structured reasons for role changes and vote decisions.
 
-Checkers, explanations and views read these codes and fields. `descriptions` turns them into text, which must not be
-parsed. The codes and the order of the fields are stored in recordings: add new ones at the end.
+Checkers, explanations and views read these codes and fields. The `descriptions` module turns them into text, which
+must not be parsed. Recordings store the codes, and store fields by position, so add new codes and fields at the end.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ class RoleReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         nodes: The voters that decided an election, or the peer whose message caused the change.
-        term: The new leader's term, or the higher term that the node discovered. For an election timeout, the node's
-            own term. Otherwise 0.
+        term: Depends on `code`, and is 0 except in these cases:
+            - The node discovered a leader or a higher term: the discovered term.
+            - The election timeout expired: the node's own term.
         duration_ms: The election timeout, or how long the disk or the quorum did not respond.
     """
 
@@ -45,7 +46,7 @@ class VoteRule(StrEnum):
 
 
 class VoteReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The rule that decided a vote, with the values that it read.
+    """The rule that decided a vote, and the values on which the decision was based.
 
     Attributes:
         node: The candidate that the voter already voted for, or the leader that it knows.

@@ -1,4 +1,6 @@
-"""Generates the ring store's write timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
+"""Generates write timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
+
+The ring store, a Cassandra-style database, uses them to resolve conflicts by last-write-wins.
 
 Invariants:
 - The timestamps of one generator strictly increase, even if the wall clock steps backwards.
@@ -40,7 +42,7 @@ class TimestampGenerator:
         return self._last
 
     def observe(self, stamp: int, wall_us: Micros) -> None:
-        """Advance a hybrid clock to a timestamp from a cell or reply. Other clocks ignore it."""
+        """Advance a hybrid clock to `stamp`, the timestamp of a value that was read. Other clocks do nothing."""
         if self._clock != HYBRID:
             return
         if stamp > wall_us + AHEAD_MAX_US:

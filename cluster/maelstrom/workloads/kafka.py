@@ -24,7 +24,7 @@ _REASSIGN_PROBABILITY = 0.02  # the chance that a client restarts from the commi
 class _Consumer:
     """The logs that one client polls, and its progress in them."""
 
-    process: int  # `Client.process` at the time of the assignment; it changes when the client times out
+    process: int  # the client's ID in the history when the logs were assigned; a timeout gives the client a new ID
     positions: dict[str, int]  # the next offset to poll, by key
     uncommitted: dict[str, int] = field(default_factory=dict)  # the last polled offset, until it is committed
     has_advanced: bool = True  # False if the last poll returned nothing new

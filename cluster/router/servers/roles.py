@@ -2,7 +2,8 @@
 
 A *role probe* is a periodic request that asks a server whether it is the leader. Several servers can claim to be the
 leader at once. The *current* leader is the claimant with the highest term. If the servers report no terms, it is the
-newest claimant. The other claimants are *stale*. In an operator's command, `leader` means the current leader.
+server that began to claim leadership most recently. The other claimants are *stale*. In a command such as
+`pause leader`, the target is the current leader.
 
 Invariant: the term of the current leader never decreases while any server is running.
 """

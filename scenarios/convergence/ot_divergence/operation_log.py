@@ -5,8 +5,8 @@ Part of the ot-divergence incident, in which the copies of a shared document div
 Invariants:
 - Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
 - An operation based on an older revision is transformed (its positions are shifted) to account for all later entries.
-- No pair of operations is ever transformed in two different orders, so transformation property 1 (see `operation.py`)
-  is sufficient for convergence.
+- No pair of operations is ever transformed in two different orders, so convergence needs only transformation
+  property 1: two concurrent operations give the same text in either order, once the second is transformed.
 - A resubmitted operation is applied only once.
 
 Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowing in the Jupiter collaboration system"

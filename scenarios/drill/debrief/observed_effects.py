@@ -34,7 +34,10 @@ class ObservedEffect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """False if either measure got worse, True if one improved and neither got worse, and otherwise None."""
+        """Whether the changes helped, judging by the violation count and the served share.
+
+        It is False if either got worse, True if one improved and neither got worse, and otherwise None.
+        """
         if self.violations_before is None or self.violations_after is None:
             return None
         # A change in the served share counts only if the lower of the two shares is below `SERVED_MIN`.

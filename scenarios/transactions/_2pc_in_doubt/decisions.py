@@ -1,4 +1,4 @@
-"""The coordinator's decision log: a local file (broken variant) or the replicated store (fixed variant).
+"""The coordinator's decision log: a local file (which causes the incident) or a replicated store (which fixes it).
 
 Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
 locked.

@@ -29,8 +29,9 @@ class IncidentState(ModeState, frozen=True):
         violation_index: The index of the selected violation.
         setting_key_labels: Alternative footer labels for the key that changes the selected setting, in order of
             preference, such as "fencing → on", "→ on" and "fencing".
-        editor: The text editor process that the `w` key types into, or "" if none is running.
-        settings_locked: Whether no setting can be changed now.
+        editor: In an incident about collaborative editing, the editor process that the `w` key types into. It is "" if
+            no editor is running.
+        settings_locked: Whether the settings are currently read-only.
         prompt_target: The target of the fault that the user must decide on in a manual run, or "" if there is none.
         is_busy: Whether a run is in progress or queued.
         has_no_runs: Whether neither variant of the incident has been run yet.

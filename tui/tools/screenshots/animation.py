@@ -86,7 +86,10 @@ def render_frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
 
 
 def write_gif(recording: TerminalRecording, path: Path) -> None:
-    """Write the recording, from the first leader onwards, as a GIF with one palette for all frames."""
+    """Write the recording as a GIF with one palette for all frames.
+
+    The GIF skips the startup of the recorded cluster, and begins when the first leader appears on screen.
+    """
     rendered = list(render_frames(recording))
     if not rendered:
         raise EnvironmentFailed("cannot write the GIF: the recording has no frames")

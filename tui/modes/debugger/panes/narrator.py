@@ -185,9 +185,9 @@ def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 @lru_cache(maxsize=64)
 def _describe_earlier_votes(trace: RunTrace, row: DiagramRow, decisive_step: int, response: SentMessage) -> str:
-    """Name the nodes outside `row` that voted for the receiver of `response`, or return "" if there are none.
+    """Name the candidate's voters whose votes are not shown in `row`, or return "" if there are none.
 
-    Votes count up to `decisive_step`, at which the candidate reached a majority.
+    The candidate is the receiver of `response`. Votes after `decisive_step`, when it reached a majority, are ignored.
     """
     row_voters = {record.sent.sender for number in row.messages if (record := trace.find_message(number)) is not None}
     others = _granting_voters(trace, response, decisive_step) - row_voters

@@ -92,7 +92,7 @@ def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
 
 
 def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
-    """Return whether `fault` is a link fault that occurs during `other`, which has the same kind and target."""
+    """Return whether `fault` occurs during `other`, and both are network faults of the same kind and target."""
     same = (fault.fault_type, fault.target) == (other.fault_type, other.target) and fault.fault_type in LINK_FAULTS
     return same and other.started_ns <= fault.started_ns and 0 < fault.ended_ns < other.ended_ns
 

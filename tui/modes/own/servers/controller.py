@@ -1,4 +1,7 @@
-"""Key handling for a lab of real servers, such as etcd. Prompts and copied text use server names, not node IDs."""
+"""Key handling for a lab of real servers, such as etcd.
+
+Internally, each server has a node ID such as n1. Prompts and copied text show the server's configured name instead.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ _COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
 class ServersController(UserNodeController):
-    """Adapts the controller of `faultline own` to servers, whose traffic faultline forwards but does not decode."""
+    """Adapts the controller for user-written nodes to real servers, whose traffic faultline does not decode."""
 
     debugger_query_hint = "The :why command is not available for servers: faultline does not decode their traffic."
 

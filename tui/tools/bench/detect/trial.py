@@ -55,7 +55,7 @@ class TrialResult(NamedTuple):
 
     Attributes:
         healthy: Every silence of the period without crashes.
-        at_crashes: For each crash and each surviving node, the silence at the moment of the crash.
+        at_crashes: One silence per crash and surviving node, from the crashed node's last heartbeat until the crash.
     """
 
     healthy: list[Silence]
@@ -100,7 +100,7 @@ class Trial:
         cluster.run_for(end_us - cluster.now_us)
 
     def _crash_one_node(self) -> list[Silence]:
-        """Crash a random node at a random time, and revive it. Return each other node's silence at the crash."""
+        """Crash a random node at a random time, and revive it. Return the silences for `TrialResult.at_crashes`."""
         cluster = self._cluster
         cluster.run_for(self._rng.randrange(self._round_us))
         crashed = self._rng.choice(cluster.nodes)

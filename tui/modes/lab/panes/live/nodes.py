@@ -40,7 +40,7 @@ FAULT_WIDTH_BESIDE_NAMES = 16  # width reserved for it when roles are spelled ou
 # Roles are spelled out if that leaves room for the term and commit columns, and the cluster is small.
 ROLE_NAMES_PANE_WIDTH_MIN = 48
 ROLE_NAMES_NODES_MAX = 16
-# Names that do not fit the role column. The fault column says "stale leader" in full.
+# Abbreviations of the roles that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Labels for the fault column, by fault kind. Other kinds are shown by name.
 FAULT_LABELS = {
@@ -291,7 +291,11 @@ def _fit_parts(parts: Sequence[Span], max_width: int) -> Row:
 def _render_fault_column(
     view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
 ) -> list[Span]:
-    """Return the fault column of a node: stale leadership or a stuck disk, then its faults and membership change."""
+    """Return a node's fault column.
+
+    It starts with "stale leader" or "disk stuck" if either applies. The injected faults and any pending membership
+    change follow.
+    """
     spans: list[Span] = []
     if state == "stale":
         spans.append(("stale leader ", "stale"))
