@@ -7,8 +7,8 @@
         report = await lab.finish()
     assert report.linearizable
 
-Invariant: importing this package imports nothing else of faultline. pytest imports it in every run, for the plugin, so
-each name is loaded on first use.
+Invariant: importing this package imports nothing else of faultline. Each name is loaded on first use, because pytest
+imports the package in every run to load faultline's pytest plugin.
 """
 
 from __future__ import annotations

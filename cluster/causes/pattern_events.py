@@ -1,4 +1,7 @@
-"""`EventType`: declares an event that the user can search for, such as the commit in `find commit 21`."""
+"""`EventType`: declares an event that the user can search for, such as the commit in `find commit 21`.
+
+The words after `find` are a *search pattern*. The debugger looks for a match in the trace, its record of the run.
+"""
 
 from __future__ import annotations
 
@@ -24,14 +27,17 @@ class ArgumentType(Enum):
 
 
 class EventType(msgspec.Struct, frozen=True):
-    """An event, and its syntax in a search pattern. The default syntax is `NAME [VALUE] [of NODES]` or `NODE NAME`.
+    """An event, and its syntax in a search pattern.
+
+    The default syntax is `NAME [VALUE] [of NODES]`, as in `commit 21 of n1`, or `NODE NAME`, as in `n1 commit`.
 
     Attributes:
-        matches: Checks whether the event occurred while a node handled an input. None for an event such as a crash.
+        matches: Checks whether the event occurred while a node handled an input. It is None for an event that happens
+            outside input handling, such as a crash.
         is_input: Whether the event is itself an input, such as a timer. The debugger then stops before it, not after.
         argument: The type of VALUE, if it is a number or a key.
         choices: The valid words for VALUE, if it is one of a fixed set.
-        shorthands: Pairs of (word, value). In a pattern, the word alone means `NAME value`.
+        shorthands: Pairs of (word, value). The word alone means `NAME value`: `partition` means `fault partition`.
         parse_arguments: Replaces the default syntax. It parses the words after NAME and returns the completed pattern.
         check_trace: Raises `UsageError` if a trace cannot contain the event, as when an older release recorded it.
     """
@@ -44,6 +50,6 @@ class EventType(msgspec.Struct, frozen=True):
     choices: tuple[str, ...] = ()
     aliases: tuple[str, ...] = ()
     shorthands: tuple[tuple[str, str], ...] = ()
-    # The pattern that it receives has `event` set, and also `at_nodes` if a node preceded the name.
+    # `parse_arguments` receives a pattern with `event` already set. `at_nodes` is set too if a node preceded NAME.
     parse_arguments: Callable[[WordReader, Pattern], Pattern] | None = None
     check_trace: Callable[[RunTrace], None] | None = None

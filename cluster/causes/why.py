@@ -1,7 +1,7 @@
 """Builds the causal chains with which the debugger's `why` command explains a node's action.
 
-A trace is a sequence of numbered *steps*. It records *turns*, in each of which one node handles one input. A *gap* is a
-period that is missing from a node's trace.
+A trace is a sequence of numbered *steps*. A step may contain *turns*. In a turn, one node handles one input, such as a
+message or a timer. A *gap* is a period that is missing from a node's trace.
 
 A chain is a list of *claims*, each of which is one line of the answer. It leads from a turn back to a timer, client,
 operator, fault or gap. A chain always ends, because each cause is older than its effect.
@@ -38,7 +38,8 @@ def explain_turn(trace: RunTrace, turn: Turn) -> list[Claim]:
 def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
     """Return the claim for the direct cause of a turn, or None if the trace has no such cause.
 
-    `explain_turn` may list contributing causes, such as other votes, before the direct cause.
+    This is not always the first cause that `explain_turn` lists. Contributing causes, such as other votes, may
+    precede it there.
     """
     origin = find_causing_turn(trace, turn)
     if origin is not None:
@@ -85,7 +86,10 @@ def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
 
 
 def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
-    """Find a gap that may hide the origin of the message or disk write that `turn` handles. Other inputs give None."""
+    """Find a gap that may hide the origin of the message or disk write that `turn` handles.
+
+    Return None if `turn` handles another kind of input, such as a timer.
+    """
     if turn.sender:
         return trace.find_gap(turn.sender, 0, turn.step) or trace.find_gap(turn.node, 0, turn.step)
     return trace.find_gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
@@ -156,6 +160,6 @@ def explain_step(trace: RunTrace, step: int) -> list[Claim]:
 
 
 def _significance_key(trace: RunTrace, turn: Turn) -> tuple[bool, bool, bool]:
-    """Rank a turn: a change of role first, then a log truncation, then any other effect or protocol event."""
+    """Return a sort key that is highest for a role change, then a log truncation, then any other effect or event."""
     has_effects = describe_effects(trace.protocols, turn) or trace.protocols.describe_events(turn)
     return turn.change("role") is not None, turn.truncated_range is not None, bool(has_effects)

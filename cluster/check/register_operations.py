@@ -15,7 +15,7 @@ class RegisterOp:
     Attributes:
         f: The operation type, named as in Jepsen: "read", "write" or "cas".
         process: The logical client that issued it.
-        value: The value written or read.
+        value: The value written or read. For a CAS, the new value.
         expect: The value that a CAS expects.
     """
 
@@ -86,7 +86,10 @@ class PendingOperations:
             self.cas_from[op.expect] = self.cas_from.get(op.expect, 0) | bit
 
     def mark_indeterminate(self, op: RegisterOp) -> int:
-        """Mark a write or CAS as indeterminate. Return the mask of it and all identical indeterminate operations."""
+        """Mark a write or CAS as indeterminate.
+
+        Return the mask of the indeterminate operations that have the same type and values as `op`, including `op`.
+        """
         self.indeterminate |= op.bit
         if op.f == "write":
             return self.writes_of[op.value] & self.indeterminate

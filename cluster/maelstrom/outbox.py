@@ -24,8 +24,8 @@ _LINE_OVERHEAD_BYTES = 400  # the estimated size of a history line without its v
 class Clock:
     """The current time, which the router's main loop sets.
 
-    `lab_us` stops while the lab is frozen, and is used for timeouts and delays. `machine_us` never stops, and is used
-    for timestamps.
+    `lab_us` is used for timeouts and delays. It stops while the user has frozen the lab (the local cluster).
+    `machine_us` is used for timestamps, and never stops.
     """
 
     __slots__ = ("lab_us", "machine_us")
@@ -74,7 +74,7 @@ class Outbox:
     def report_problem(self, node: str, code: str, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
         """Report a node's problem, at most once per second for each node and kind of problem (`code`).
 
-        A problem that comes sooner is suppressed: it is counted, and included in a later report.
+        A repeat within that second is suppressed: it is counted, and included in a later report.
         """
         key = (node, code)
         waiting = self._suppressed.get(key)

@@ -1,7 +1,7 @@
 """Durable appends to the newest segment (a preallocated file) of a write-ahead log. All calls block.
 
-Where the file system allows it, whole blocks are written with `O_DIRECT | O_DSYNC`, which takes one system call and
-half the CPU time. Elsewhere each append is a write and a sync.
+Where the file system allows it, whole blocks are written with `O_DIRECT | O_DSYNC`, in one system call. Elsewhere
+each append is a write followed by a sync, which takes twice the CPU time.
 
 Invariants:
 - `append` returns only when the data is on the device.

@@ -7,10 +7,12 @@ that starts with a type tag:
     lab events, such as a leader change    ["heard", events]
     lines of the client history            ["hist", lines, latencies]
     a batch of the debugger's trace        ["hist", [], [], [node, body, dropped_count]]
-    the same, as a node sends it           ["turns", node, body, dropped_count]
+    a trace batch, as a node sends it      ["turns", node, body, dropped_count]
 
-The trace lists the inputs that the nodes handled. It is written inside an empty "hist" frame because earlier releases
-skip that silently. The writer appends a checksum to each frame as one more array item.
+The trace lists the inputs that the nodes handled. A node sends each batch as a "turns" frame. The writer stores the
+batch in an otherwise empty "hist" frame, because earlier releases skip such a frame without a warning.
+
+The writer appends a checksum to each frame as one more array item.
 
 A frame is *damaged* if its checksum is wrong or it cannot be decoded. An event or frame that merely has an unknown type
 comes from a newer release, and is skipped and reported.

@@ -2,6 +2,8 @@
 
 For example, `run(Setup(seed=7))` simulates five nodes under the faults that seed 7 generates, and stops at the first
 violation, if any. The outcome depends only on the setup, so `Outcome.setup` is enough to reproduce it.
+
+A setup may include a *script*: the user's timed commands, such as `at 1 crash leader`, and `expect` assertions.
 """
 
 from __future__ import annotations

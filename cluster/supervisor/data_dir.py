@@ -32,7 +32,7 @@ _REPAIR_HINT = "delete it to rebuild the membership from the node directories"
 
 
 class StoredMembership(msgspec.Struct, frozen=True, kw_only=True):
-    """The contents of `group.json`.
+    """The contents of `group.json`. Where a field has `name=`, that is its key in the file.
 
     Attributes:
         nodes: Every node that the lab has ever had.
@@ -128,7 +128,10 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
 
 
 def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
-    """Lock a data directory until `stack` closes. Return an epoch (start number) above all those used on it before."""
+    """Lock a data directory until `stack` closes.
+
+    Return an epoch (start number) that is higher than every epoch previously used with this directory.
+    """
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         lock_fd = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)

@@ -12,7 +12,8 @@ from cluster.telemetry.events import (
 
 LOG_LINES_MAX = 1_000
 
-# Short enough that the whole view fits in the single protocol frame that an attaching client receives.
+# A client that attaches to a lab receives the lab's whole state, including this log, in one protocol frame. This limit
+# keeps the log small enough for that.
 LINE_CHARS_MAX = 600
 
 
@@ -25,8 +26,8 @@ KIND_MEMBERS = "GROUP"
 KIND_AUDIT = "COUNT"
 
 # The kinds of log line that are kept longest when the log is full, because they explain later lines. For example, a
-# flood of suspicions must not evict the partition that caused it. They are evicted only if they fill the older half of
-# the log.
+# flood of suspicions must not evict the partition that caused it. Such a line is evicted only if the older half of the
+# log has no line of another kind.
 KEY_EVENT_KINDS = frozenset(
     {"LAB", "FAULT", "HEAL", KIND_FREEZE, "LEADER", KIND_CHECK, KIND_ERROR, "MISSED", "LOST", "TUNE", "MANUAL"}
 )

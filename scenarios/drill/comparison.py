@@ -1,5 +1,8 @@
 """Compares the drill results of several people, and finds the weak areas of each person and of the whole group.
 
+A *drill* is a scored on-call exercise, which one person runs alone or several run as a team. Where a field has `name=`,
+that is its key in JSON.
+
 Invariants:
 - An average never mixes drills that were scored under different versions of the scoring rules.
 - An average omits team drills, and drills whose score is invalid or not comparable (see `exclusion_reason`).
@@ -65,7 +68,7 @@ class Comparison(msgspec.Struct, frozen=True):
     Attributes:
         people: Ordered by mean score, highest first.
         overall: The summary of all their drills together.
-        same_drills: Whether everybody ran the same incidents, seeds and levels.
+        same_drills: Whether everybody ran the same incidents, seeds and difficulty levels.
     """
 
     rules_version: int = msgspec.field(name="rules")

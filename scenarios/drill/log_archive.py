@@ -28,7 +28,8 @@ class _EncodedLog(msgspec.Struct):
     """The fields of a stored `BatchObservation` that a search needs, with its lines still encoded."""
 
     lines: tuple[msgspec.Raw, ...] = ()
-    # One moment on the log's clock and on the drill's clock, for converting the times of the lines.
+    # When the batch was set up, on the log's clock (`setup_ns`) and on the drill's clock (`setup_s`). Together they
+    # convert a line's timestamp to the drill's clock.
     setup_ns: int = 0
     setup_s: float = 0.0
 

@@ -3,7 +3,8 @@
 Invariants:
 - One script acquires the lock and increments the fencing token, so a server never gives two holders the same token.
 - Commands are retried until the server is reachable. If the response to a successful acquisition is lost, the retry
-  finds the lock held, and the lock stays unavailable until its TTL expires. Callers must never reuse an owner ID.
+  finds the lock held, and the lock stays unavailable until its TTL expires.
+- Callers must never reuse an owner ID. Otherwise a delayed release could delete a later lock with the same owner.
 """
 
 from __future__ import annotations

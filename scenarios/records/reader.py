@@ -39,13 +39,20 @@ from scenarios.records.lines import Line, RecordsDamaged, decode_record
 from scenarios.records.outcome import fault_name
 from scenarios.records.version import check_version
 
-MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
+MANUAL_TRIGGER = "hand"  # the value of a fault's trigger field, `on`, if the user injected the fault manually
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
 T = TypeVar("T")
 
 
 class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The parameters of a run. `scale` multiplies every duration of the incident."""
+    """The parameters of a run.
+
+    Attributes:
+        slug: The incident's ID, such as "stale-lock-holder".
+        variant: The configuration that ran, such as the broken or the fixed one.
+        settings: The value of each setting. The key in `params.json` is "toggles".
+        scale: The factor by which every duration of the incident is multiplied.
+    """
 
     slug: str
     variant: str
@@ -199,9 +206,9 @@ class Records:
         return events[-1] if events else None
 
     def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:
-        """Return the ledger records of requests whose response `client` never got because `server` exited.
+        """Return the side effects that `server` performed just before exiting, without `client` getting a response.
 
-        Only the last record before each exit is considered, and only if it is of this `kind`, such as "charged".
+        For each exit, only the server's last ledger record is considered. It must be of this `kind`, such as "charged".
         """
         ledger = self.ledger(server)
         unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}

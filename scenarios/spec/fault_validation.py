@@ -2,7 +2,8 @@
 
 Invariants:
 - A key that the fault's type does not use is rejected rather than ignored.
-- The incident's broken and fixed variants run the same faults, so `when` may test only a setting on which they agree.
+- An incident runs in a broken and a fixed variant, and both must get the same faults. A fault's condition, such as
+  `when = "bus=mqtt"`, may therefore test only a setting that has the same value in both variants.
 """
 
 from __future__ import annotations
@@ -86,7 +87,7 @@ class SpecNames(msgspec.Struct, frozen=True):
 
 
 def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
-    """Yield a fault's validation errors, each starting with its key."""
+    """Yield a fault's validation errors. Each starts with `key`, the fault's place in the spec, such as `fault[0]`."""
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
@@ -206,7 +207,10 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 
 
 def _unknown_target_error(target: str, known: SpecNames) -> str | None:
-    """Return an error message if `target` is unknown, else None. A role (`kv.leader`) must belong to a backend."""
+    """Return an error message if `target` is unknown, else None.
+
+    In a target that names a role, such as `kv.leader`, the part before the dot must be a backend.
+    """
     name, dot, _ = target.partition(".")
     if name in known.servers_by_backend or (name in known.processes_and_servers and not dot):
         return None

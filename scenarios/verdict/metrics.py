@@ -1,5 +1,8 @@
 """Computes metric expressions from the records of an incident run, and decides when the spec's alert rules fire.
 
+For example, the expression `count ledger/payd:charged` counts the "charged" records in the ledger file of the process
+`payd`. The part `ledger/payd:charged`, which selects the records, is a *source*.
+
 The evaluators receive records one at a time, so they also work during a run. To evaluate a finished run, its records
 are replayed in time order, and the rules are checked ten times a second.
 """

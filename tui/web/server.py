@@ -90,7 +90,7 @@ async def serve(
 
 
 class _Site:
-    """Checks and routes HTTP requests. `keep` marks a connection as authenticated."""
+    """Checks and routes HTTP requests. It calls `keep` to report that a connection has authenticated."""
 
     def __init__(
         self,

@@ -4,7 +4,8 @@ In that example, n3 is the *subject*, and each node that monitors it is an *obse
 an observer last received a heartbeat of the subject. The observer's failure detector computes a suspicion level, φ,
 from the silence, and suspects the subject when φ reaches a threshold.
 
-Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input.
+Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input. A `step` is a position in the
+recorded run (the trace).
 
 Invariant: all numbers come from the detector's state as recorded at the explained step, so a later change of settings
 does not alter an explanation.
@@ -74,7 +75,7 @@ def _newest_suspicions(trace: RunTrace, subject: NodeId, step: int) -> dict[Node
 
 
 def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int) -> SuspectedBy:
-    """Return a claim that lists the nodes that suspect `subject` after `step`, and those that did earlier."""
+    """Return a claim that lists the nodes that suspect `subject` as of `step`, and those that did earlier."""
     views = {node: detector_at(trace, node, step) for node in nodes if node != subject}
     observers = [node for node, view in views.items() if view is not None and view.suspects(subject)]
     running = [node for node in views if trace.process_state(node, step) != "down"]
@@ -87,7 +88,7 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
 def explain_all_observers(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """List the observers that suspect `subject`, then apply `explain_one_observer` to the most relevant one.
+    """List the observers that suspect `subject`, then explain one observer's view in detail.
 
     `negated` means that the question was `why n3 not suspected`.
     """
@@ -117,14 +118,14 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
 
 
 def _first_of_newest_suspicions(suspicions: Sequence[_Suspicion]) -> NodeId:
-    """Take the newest suspicion and those that overlap it, and return the observer whose suspicion began first."""
+    """Return the observer that was first to suspect, among the newest suspicion and those that overlap it in time."""
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
     return min(concurrent, key=lambda turn: turn.step).node
 
 
 def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
-    """Return the silence as a fraction of the silence that would trigger a suspicion, or -1 if it is unknown."""
+    """Return the silence so far divided by the silence that triggers a suspicion. Return -1 if it is unknown."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
         return -1
@@ -135,7 +136,7 @@ def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: 
 def explain_one_observer(
     trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """Explain why `observer` does or does not suspect `subject` after `step`.
+    """Explain why `observer` does or does not suspect `subject` as of `step`.
 
     `negated` means that the question was `why n3 not suspected`. The answer then covers only the current φ.
     """

@@ -23,7 +23,10 @@ DELETIONS_KEPT_MAX = 256  # per node
 
 
 class _Deletion(NamedTuple):
-    """The owner's first sample without the key. The tombstone's version is at most `version`."""
+    """A key's deletion, with the version and time of the owner's first sample that lacks the key.
+
+    The deletion itself happened between two samples, so its exact version is `version` or lower.
+    """
 
     version: int
     at_us: Micros
@@ -78,7 +81,10 @@ class DeletedKeysStayDeleted(Monitor):
         return violation
 
     def _check_keys(self, sample: GossipSample, subject: NodeId, reached_version: int) -> Violation | None:
-        """Check that the sample's copy of the owner `subject` has no key that was deleted up to `reached_version`."""
+        """Check the sample's copy of the state that `subject` owns.
+
+        The copy must contain no key that `subject` deleted at or before `reached_version`.
+        """
         view = sample.views[subject]
         owner = self._processes.get(subject)
         if owner is None or owner.views[subject].generation != view.generation:

@@ -1,4 +1,8 @@
-"""Commands for leadership transfer, membership changes and gossip rumors."""
+"""Commands for leadership transfer, membership changes and gossip rumors.
+
+Each class is a parsed command, such as `transfer n2`. Its `canonical` method formats it as a command line again. A
+`NodeCommand` has the field `targets`, which names the nodes that the command acts on.
+"""
 
 from __future__ import annotations
 

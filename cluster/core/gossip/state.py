@@ -5,8 +5,8 @@ thus needs only the changes from 8 on, which it receives in a *delta*. The state
 *generation* that increases on every restart. A higher generation replaces the whole state.
 
 Deleting a key leaves a *tombstone*, so that the deletion spreads like any other change. Tombstones are purged after a
-grace period, and `gc_version` is the version up to which they have been purged. A copy that is older than that may
-still hold deleted keys. It is therefore *reset*: it discards its keys and receives them all again.
+grace period, and `gc_version` is the version up to which they have been purged. A copy at a lower version may still
+hold deleted keys. That copy is therefore *reset*: it discards its keys and receives them all again.
 
 Invariants:
 - Keys are stored and sent in version order, so a delta stays valid if its end is cut off.
@@ -26,7 +26,7 @@ GOSSIP_KEYS_MAX = 256
 
 
 class EndpointState:
-    """The local copy of one node's gossip state. Only the `Gossip` instance that owns it may modify it."""
+    """The local copy of one node's gossip state. Only the `Gossip` instance that stores it may modify it."""
 
     __slots__ = (
         "_digest",
@@ -89,7 +89,7 @@ class EndpointState:
         self.heartbeat = heartbeat
         self._digest = self._heartbeat_delta = None
 
-    # ---- the owner's own keys ---------------------------------------------------------------------------------------
+    # ---- changes to the local node's state --------------------------------------------------------------------------
 
     def put(self, key: str, value: str) -> KeyValue:
         """Set a key under the next version. Raise `UsageError`, changing nothing, if a size or count limit is hit."""
@@ -124,7 +124,7 @@ class EndpointState:
     # ---- exchange ---------------------------------------------------------------------------------------------------
 
     def newer_than(self, version: int) -> list[KeyValue]:
-        """Return the keys above `version` in version order, in time proportional to their number."""
+        """Return the keys changed after `version`, oldest change first. The cost is linear in the result's size."""
         tail: list[KeyValue] = []
         if version >= self.max_version:
             return tail

@@ -1,7 +1,7 @@
 """Quorum arithmetic for votes and acknowledgements.
 
-A cluster normally has one set of voters. During a membership change (joint consensus, §6) it has two, the new and the
-old, and a decision needs a majority of each. The parameter `halves` lists these one or two voter sets.
+A cluster normally has one set of voters. During a membership change (joint consensus, §6 of the Raft paper) it has
+two, the new and the old. A decision then needs a majority of each. The parameter `halves` lists the voter sets.
 
 Invariants:
 - Any two majorities of the same voters intersect. All of Raft's safety properties depend on this.

@@ -17,7 +17,7 @@ SAMPLE_ONE_KEY_IN = 100  # each round samples 1% of the keys, and at least one
 class InconsistencySampler:
     """Sends the hashes (*digests*) of sampled rows to remote replicas, which compare them with their own.
 
-    A node samples only if its policy enables `inconsistency_metric`, but always responds to other nodes.
+    A node sends digests only if its setting `inconsistency_metric` is on. It always responds to other nodes' digests.
     """
 
     def __init__(self, state: NodeState) -> None:

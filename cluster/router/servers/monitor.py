@@ -44,9 +44,9 @@ class ServerMonitor:
         self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
 
     async def run(self, epoch: int, pid: int, on_ready: Callable[[], None]) -> None:
-        """Monitor the server from one start until its process `pid` exits, at which point the caller must cancel this.
+        """Monitor the newly started server process `pid`. The caller must cancel this coroutine when `pid` exits.
 
-        `epoch` is the number of this start. `on_ready` is called once the server is ready and has passed
+        `epoch` increases with each start of the server. `on_ready` is called once the server is ready and has passed
         `check_listeners`.
         """
         await self._wait_until_ready()

@@ -3,11 +3,11 @@
 Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
 diverge under concurrent edits.
 
-A keystroke inserts or deletes a whole word (see `keystrokes.py`). Keystrokes become operations, which a `Session`
-exchanges with the other editors.
+A keystroke inserts or deletes a whole word (see `keystrokes.py`). Keystrokes become operations, which the editor's
+synchronization client (`Session`) exchanges with the other editors.
 
-Broken variant: remote operations are applied at their original positions. Fixed variant: they are first transformed,
-that is, their positions are shifted to account for unacknowledged local edits.
+The incident has a broken and a fixed variant. The broken one applies remote operations at their original positions. The
+fixed one first *transforms* them: it shifts their positions to account for unacknowledged local edits.
 
 After a crash and restart, the user types only the words that are missing from the document.
 
@@ -149,7 +149,7 @@ class Typist:
         self._process_keystrokes()
 
     def _process_keystrokes(self) -> None:
-        """Record acknowledgments, apply queued keystrokes if editing is allowed, and trace the text."""
+        """Record acknowledgments, apply queued keystrokes if editing is allowed, and emit the text as a trace event."""
         session = self._session
         self._record_acks()
         if self._queued and not session.is_editing_blocked:

@@ -4,9 +4,10 @@ Runs as the processes `w1` and `w2` in the stale-lock-holder incident, in which 
 after its locks have expired.
 
 For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. If
-the worker is paused between its last check and the charge, the lock can expire unnoticed. Broken variant: the payment
-service accepts the late charge. Fixed variant: the lock comes from Raft, and the payment service rejects the stale
-fencing token.
+the worker is paused just before the charge, the lock can expire unnoticed.
+
+In the incident's broken variant, the payment service accepts the late charge. In the fixed variant, the lock comes from
+Raft, and the payment service rejects the stale fencing token.
 
 Process args:
     orders: The workload, each with `id` and `cents`.

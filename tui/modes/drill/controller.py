@@ -134,7 +134,7 @@ class DrillController(Controller):
         return QuitNotice("The drill will end and will not be scored." if self._console.view.in_progress else "")
 
     def _on_view_changed(self, view: DrillView) -> None:
-        """Publish a new view, ring the bell for an unacknowledged page, and load the selected batch's log if needed."""
+        """Show the drill's new state, ring the bell for an unacknowledged page, and load the selected batch's log."""
         if len(view.pages) > len(self._console.view.pages) and view.acknowledged_s is None:
             self._dashboard.bell()
         self._store.set_mode_view(view)
@@ -249,7 +249,7 @@ class DrillController(Controller):
             self._console.execute(f"restart {names[selected_item_index(self._store.ui, names)]}")
 
     def dismiss_dialog(self) -> bool:
-        """Close the dialog, so that an unbound key can act on the console. Return whether a dialog was open."""
+        """Close the dialog, so that the console can handle a key instead. Return whether a dialog was open."""
         is_open = bool(self._console.state.dialog)
         if is_open:
             self._dialogs.close_dialog()

@@ -1,7 +1,7 @@
 """`IncidentRuns`: starts, controls and stops the dashboard's incident runs.
 
-An incident, identified by its *slug*, has a broken and a fixed variant, and each is run separately. A run's *time
-scale* multiplies all of its timers, so that it also works on a busy machine.
+An incident, identified by its *slug*, has a broken and a fixed variant, and each variant gets its own run. A run's
+*time scale* multiplies all of its timers, so that the incident also reproduces on a busy machine.
 
 Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
@@ -189,7 +189,10 @@ class IncidentRuns(IncidentBrowser):
         return any(condition_holds(fault.when, resolve_settings(spec, variant, settings)) for fault in spec.faults)
 
     async def _choose_scale(self, spec: IncidentSpec, min_scale: float) -> float:
-        """Return the time scale for both variants: `--scale` if given, else a measured one of at least `min_scale`."""
+        """Return the time scale for both variants.
+
+        Use `--scale` if given. Otherwise derive the scale from the machine's load, with `min_scale` as the minimum.
+        """
         if self._defaults.scale is not None:
             return self._defaults.scale
         scale = max(min_scale, float(await asyncio.to_thread(measure_scale, spec.scenario.core_share)))

@@ -1,4 +1,6 @@
-"""Registers the screens, panes and keys for user-supplied nodes.
+"""Registers the screens, panes and keys for user-supplied nodes: the user's own programs, run as a cluster.
+
+A *mode* is a dashboard feature with its own screens and keys. Its *controller* handles those keys.
 
 Each mode here extends a built-in mode and inherits its `name`. `Context.controller_for_class` looks up modes by name,
 so code that requests the built-in mode's controller gets the controller of the subclass.

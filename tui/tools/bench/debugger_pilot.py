@@ -28,7 +28,7 @@ UP = "\x1b[A"
 HOME = "\x1b[H"
 END = "\x1b[F"
 ENTER = "\r"
-# The report's label for the phase in which an arrow key is held down. "4 time" is the timeline's tab.
+# The report's label for the phase in which an arrow key is held down. "4 time" is the title of the timeline's tab.
 KEY_HELD_LABEL = "4 time, ↓ held"
 _SELECTED_MESSAGE = re.compile(r"message (m\d+)")
 
@@ -89,7 +89,10 @@ def measure_timeline(
 
 
 def _seek_steady_traffic(terminal: Terminal) -> str:
-    """Move the cursor next to a long sequence of routine messages, and return the arrow key that scrolls through it."""
+    """Move the cursor next to a long sequence of periodic messages, such as heartbeats.
+
+    Return the arrow key that scrolls through that sequence.
+    """
     terminal.type(END)
     terminal.read_for(KEY_PAUSE_S)  # the screen may still show an earlier collapsed row as selected
     # If the last row is a collapsed group of messages, expand it and scroll down through it. Otherwise scroll up.

@@ -23,7 +23,7 @@ from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_wr
 from cluster.check.workloads.values import value_of
 
 # The most edges that `add_realtime_overwrites` adds from one reader directly to writers. The limit keeps the graph
-# linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never into `valid`.
+# linear in size. If an edge is omitted, an invalid history may be reported as `unknown`, but never as `valid`.
 _DIRECT_EDGES_MAX = 8
 
 
@@ -33,9 +33,10 @@ def observed_values(history: KeyHistory) -> Iterable[Hashable]:
 
 
 def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> UnorderedWrites:
-    """Report the anomalies of one key to `log`, and add the dependencies that hold under every model to `graph`.
+    """Report the anomalies of one key to `log`, and add the key's dependencies to `graph`.
 
-    Return the key's writers, whose order is not fully known, with the readers of each version.
+    Only dependencies that hold under every consistency model are added. Return the key's writers, whose order is not
+    fully known, and the readers of each version.
     """
     key = history.key
     readers: dict[Transaction | None, list[Transaction]] = {}

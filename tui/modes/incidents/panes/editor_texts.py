@@ -1,4 +1,4 @@
-"""A run diagram for collaborative editing incidents: each editor's copy of the text, with differences in reverse video.
+"""Draws each editor's copy of the text in a collaborative editing incident, with the differences in reverse video.
 
 Texts are compared word by word first, so an inserted word does not mark the rest as different. If the texts do not fit,
 all are scrolled to the line where they diverge.
@@ -129,7 +129,7 @@ def _ranges_missing_in_other(text: str, other: str) -> tuple[TextRange, ...]:
 
 
 def common_affix_lengths(one: str, other: str) -> tuple[int, int]:
-    """Return the lengths of the common prefix and of the common suffix of the remainder."""
+    """Return the lengths of the common prefix and the common suffix, without overlap: "aba", "abba" -> (2, 1)."""
     shortest = min(len(one), len(other))
     before = next((i for i in range(shortest) if one[i] != other[i]), shortest)
     after = next((i for i in range(shortest - before) if one[-1 - i] != other[-1 - i]), shortest - before)

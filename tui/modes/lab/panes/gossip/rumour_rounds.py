@@ -2,10 +2,10 @@
 
 A *rumor* is a test value that the user gives to one node. A node is *informed* once gossip has brought it the rumor. A
 *round* is one gossip interval, counted from the start of the rumor. For example, the row of round 2 may show that 4 of
-5 nodes are informed. Each row compares its count with the count that the model in `epidemic` expects.
+5 nodes are informed. Each row also marks the count that the model in `epidemic.py` predicts for that round.
 
 Invariants:
-- The sender shown for a node is taken from that node's own report.
+- Each informed node reports which peer sent it the rumor, and the pane shows that peer as the sender.
 - An uninformed node that was paused, down or partitioned in a round is drawn with that state.
 """
 
