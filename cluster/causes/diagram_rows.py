@@ -24,7 +24,7 @@ LOSS = "loss"  # lost messages
 LOCAL_EVENT = "note"  # something that one node did without receiving a message
 EXTERNAL_EVENT = "fault"  # a fault, a process change or a violation
 FOLD = "fold"  # a summary of collapsed rows
-HELD = "held"  # an undelivered message on which a live cluster has hit a breakpoint
+HELD = "held"  # a message that is not delivered yet, because it triggered a breakpoint in a live cluster
 ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last message of a row
 
 
@@ -33,11 +33,12 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
 
     Attributes:
         messages: Message ids, in the order in which the messages were received or lost.
-        turns: How each receiver handled its message or, in a `LOCAL_EVENT` row, what the node did.
+        turns: One `Turn` (a node's handling of one input) for each received message or local event in the row.
         events: In an `EXTERNAL_EVENT` row, the faults, process state changes and violations.
         message_kind: The kind of all messages in the row.
         folded_rows, count_by_kind, lost_count: In a `FOLD` row, the collapsed rows and their message counts.
-        lifeline_steps: Pairs of (node, step). The node's column shows its role at that step instead of at `step`.
+        lifeline_steps: Each column normally shows its node's role as of `step`. An entry (node, other step) makes that
+            node's column show the role as of the other step.
         is_collapsible: Whether the row may become part of a `FOLD` row.
         is_background: Whether its messages, such as gossip, are too frequent to be drawn outside a `FOLD` row.
     """

@@ -1,7 +1,7 @@
-"""Defines the debugger's search patterns and finds their matches in a trace. `pattern_parser` has the syntax.
+"""Defines the debugger's search patterns and finds their matches in a trace.
 
 For example, `to RequestVote from n4` goes to the next delivery of a vote request from n4, and `find crash` lists the
-crashes.
+crashes. The module `pattern_parser` defines the syntax.
 
 A trace is a sequence of numbered steps. At a step, a fault begins or a node handles one or more inputs. The handling of
 one input is a `Turn`.
@@ -159,7 +159,7 @@ def find_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator
 
 
 def find_matching_turn(trace: RunTrace, pattern: Pattern, match: Match) -> Turn | None:
-    """Return the turn in which a match occurred, or None for a fault or a process change."""
+    """Return the `Turn` in which a match occurred. Return None for a fault or a process start, crash or pause."""
     if match.message_id:
         return trace.handling_turn(match.message_id)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):

@@ -1,4 +1,6 @@
-"""The fault schedule of a run: timed lab commands, generated from the seed or read from a repro.
+"""The fault schedule of a simulated run: commands such as `crash leader`, each with its start time.
+
+A schedule is either generated from the seed or read from a repro file, which holds a saved run.
 
 Invariants:
 - A generated schedule depends only on the seed, never on the cluster's behaviour. Roles such as `leader` are resolved
@@ -123,7 +125,7 @@ def _generate_partition(generator: _FaultGenerator) -> FaultSequence:
 
 
 def _generate_short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
-    """Repeatedly partition the leader with few or no followers, then crash it.
+    """Repeatedly partition the leader and up to two followers from the other nodes, then crash the leader.
 
     This produces the conflicting, uncommitted log entries of Figure 8 in the Raft paper.
     """

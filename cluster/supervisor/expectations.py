@@ -1,7 +1,8 @@
 """Runs the `expect` commands of a live lab.
 
 Each starts an *expectation*: a check of a condition on the cluster within a time window. It is *open* until it has a
-result. An `every` command can submit an `expect` repeatedly, and does so under a client name of its own.
+result. An `every` command can submit an `expect` repeatedly. Each `every` command has a unique client name, which
+identifies the expectations that it started.
 
 Invariant: if an expectation is not met, the check named "expectations" is violated for the rest of the run.
 """
@@ -48,7 +49,10 @@ class Expectations:
         return self._wait(expectation)
 
     def conclude_expired(self) -> None:
-        """Compute the result of each expectation whose window has ended. Call this before another command runs."""
+        """Compute the result of each expectation whose window has ended.
+
+        Call this before another command runs, so that the command cannot affect those results.
+        """
         for expectation in self._open:
             expectation.conclude_if_expired()
 

@@ -50,12 +50,15 @@ class TimeControl:
             self.freeze()
 
     def handle_event(self, event: Event) -> None:
-        """Freeze the lab if `freezes_on_new_leader` is set and the event reports a new leader."""
+        """Freeze the lab if the event reports a new leader and the last `resume` set `freezes_on_new_leader`."""
         if self.freezes_on_new_leader and isinstance(event, RoleReported) and event.role == Role.LEADER:
             self.freeze()
 
     def resume(self, *, freezes_on_new_leader: bool = False) -> None:
-        """Resume the clock, and every process that is not paused by a fault."""
+        """Resume the clock, and every process that is not paused by a fault.
+
+        With `freezes_on_new_leader`, the lab freezes again as soon as a node becomes the leader.
+        """
         self.freezes_on_new_leader = freezes_on_new_leader
         if self._fault_table.frozen:
             self.resume_clock()
@@ -65,7 +68,10 @@ class TimeControl:
         self._event_hub.emit(FreezeChanged(now_us(), False, ON_NEW_LEADER if freezes_on_new_leader else ""))
 
     def resume_from_breakpoints(self, nodes_dropping_message: tuple[NodeId, ...]) -> None:
-        """Resume a lab that froze at a breakpoint. The given nodes drop the message that they stopped at."""
+        """Resume a lab that froze because a message triggered a debugger breakpoint.
+
+        Each node in `nodes_dropping_message` drops the message at which it stopped, instead of handling it.
+        """
         self._nodes_dropping_message = nodes_dropping_message
         self.resume()
 

@@ -14,13 +14,14 @@ from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId, Role, sorted_by_number
 from cluster.telemetry import events
 
-TERM_RUNS_MAX: Final = 12  # a state summarizes the log as its newest runs of consecutive entries with one term
+# `NodeState` summarizes the Raft log as (first index, term) for each of the log's newest terms, up to this many.
+TERM_RUNS_MAX: Final = 12
 
 
 class ProcessMetrics(msgspec.Struct, frozen=True):
-    """The metrics that the hosting process or simulator supplies. `events.NodeState` has the same fields.
+    """The metrics that the node's process or the simulator measures. They are copied into `events.NodeState`.
 
-    `epoch` is incremented for each process started for the node. `sent` and `received` count from that start.
+    `epoch` increases each time the node's process starts. `sent` and `received` count messages since the last start.
     """
 
     epoch: int

@@ -3,8 +3,10 @@
 The `Driver` runs the service's workload repeatedly, and each run is a batch. The `Journal` records what happens, and
 *announces* it to listeners as text.
 
-The `resolve` command declares the incident over. It is *accepted* if the latest batch was clean (see
-`BatchResult.clean`). The incident is *resolved* once a second clean batch has confirmed the recovery.
+The `resolve` command declares the incident over. It is *accepted* if the latest batch was *clean*: the batch had no
+violations and completed enough work. The incident is *resolved* once a second clean batch has confirmed the recovery.
+
+The `pin` command marks a log line or a whole log file as evidence.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 A drill runs the service's workload repeatedly, and each run is a batch. A `BatchObservation` holds what is visible of
 one batch, such as the lines that the process w1 logged and the batch's p99 latency.
 
-Invariant: these types hold only what an operator of the service could see. Injected faults, failpoints and the spec's
-descriptions of them never appear.
+Invariant: these types hold only what an operator of the service could see. They never reveal the injected faults
+or failpoints, or how the incident's definition describes them.
 """
 
 from __future__ import annotations
@@ -133,9 +133,9 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         return self.setup_s + (line.at_ns - self.setup_ns) / NS
 
     def search_lines(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
-        """Return the lines that contain `phrase`, ignoring case, optionally of one process.
+        """Return the lines that contain `phrase`, ignoring case. With `process`, search only that process's lines.
 
-        Without any filter, periodic lines are left out.
+        If both arguments are empty, omit the lines that are logged periodically, such as Raft state reports.
         """
         phrase = normalize_phrase(phrase)
         if not phrase and not process:
@@ -149,9 +149,9 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         return [line.search_text for line in self.lines]
 
     def search_entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
-        """Search like `search_lines`, but return `LogEntry` values. `batch` is the number of this batch."""
+        """Search like `search_lines`, and convert the lines with `to_entries`."""
         return self.to_entries(batch, self.search_lines(phrase, process))
 
     def to_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
-        """Convert lines of this batch to `LogEntry` values. `batch` is the number of this batch."""
+        """Label each line with `batch`, the number of this batch, and with its time since the drill started."""
         return tuple([LogEntry(batch, self.at_s(line), line) for line in lines])

@@ -50,10 +50,10 @@ class DrillSession:
         rubric: The incident's target times and known fixes, for the score.
 
     Attributes:
-        interactive: Whether a trainee is present, whose `resolve` command the drill waits for. Otherwise the drill also
-            ends once the service has recovered and the script has finished.
-        are_settings_a_fix: A predicate for settings that are known to fix the incident. If a batch fails with them, the
-            session checks whether the host was short of CPU time.
+        interactive: Whether a trainee is present. If not, the drill does not wait for a `resolve` command: it ends
+            once the service has recovered and the script has finished.
+        are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
+            such settings, the session checks whether the host was short of CPU time.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
@@ -141,7 +141,7 @@ class DrillSession:
         )
 
     async def _run_script(self) -> None:
-        """Perform the scripted actions that are timed from the first page."""
+        """Wait until the trainee is first paged, then perform each timed action of the script after its delay."""
         await self._journal.paged.wait()
         paged_s = time.monotonic()
         for action in self._script:
@@ -297,7 +297,7 @@ class DrillSession:
     def pins(self) -> dict[str, str]:
         """The log lines and files that the trainee has marked as evidence, oldest first.
 
-        A line's id (`4:ledger/payd:12`) maps to its text, and a file's name maps to "".
+        A line's id, such as `4:ledger/payd:12` (batch:file:line), maps to its text. A file's name maps to "".
         """
         return {target: record.result for target, record in current_pins(self.actions).items()}
 
@@ -389,7 +389,7 @@ class DrillSession:
 
     @property
     def has_accepted_resolve(self) -> bool:
-        """Whether the trainee's last `resolve` was accepted, which requires that the batch before it was healthy."""
+        """Whether the trainee's last `resolve` was accepted. It is accepted only after a healthy batch."""
         return self._console.has_accepted_resolve
 
     @property

@@ -37,7 +37,8 @@ class ClockFaults:
     def execute(self, command: Command, create_step: CreateManualStep, skewable: Container[str]) -> str:
         """Execute a `skew` command from the user and return the response text. Return "" for any other command.
 
-        `skewable` names the processes whose clocks can be skewed. Raise `UsageError` for any other target.
+        `create_step` creates the `FaultStep` for the new fault. `skewable` names the processes whose clocks can be
+        skewed. Raise `UsageError` for any other target.
         """
         if not isinstance(command, Skew):
             return ""
@@ -57,7 +58,7 @@ class ClockFaults:
     def heal(self, targets: tuple[str, ...]) -> str:
         """End the skews that the user injected into `targets`, or into any process if `targets` is empty.
 
-        Return the response text, or "" if there were none. Skews from the incident spec continue.
+        Return the response text, or "" if there were none. Skews that the incident itself schedules continue.
         """
         matching = [step for step in self._manual_steps if not targets or {*targets} & {*step.fault.target.split()}]
         active = [step for step in matching if any(step in steps for steps in self._active_steps.values())]

@@ -24,7 +24,9 @@ BackendOverrides = Mapping[str, tuple[str, ...]]
 def parse_backend_overrides(
     backends: Mapping[str, Backend], overrides: BackendOverrides, slug: str
 ) -> dict[str, tuple[str, ...]]:
-    """Validate the overrides, and return each one as either one normalized URL per server or a program name.
+    """Validate the overrides, and return them with normalized URLs, one per server. Program names are unchanged.
+
+    `backends` are the servers that the incident declares, and `slug` names the incident in error messages.
 
     Raise `UsageError` for a malformed URL or an unknown backend. URLs may contain passwords, so errors never quote
     them. A backend that the run's settings do not need is accepted and not used.

@@ -21,8 +21,8 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         fault_index: The fault's index in the run (`FaultStep.index`).
-        field, values: The request field to test and the values to select, such as "order" and ("o7",). To select
-            every request, use "" and ("",).
+        field: The request field to test, such as "order".
+        values: The field values to select, such as ("o7",). `field=""` with `values=("",)` selects every request.
         hits: How many responses are affected for each value.
         method: The RPC method to select, or "" for any.
         hold_ms: How long to delay each response, or None to drop it.
@@ -56,7 +56,7 @@ class ActiveNetworkFault(msgspec.Struct, frozen=True):
     Attributes:
         fault_index: The fault's index in the run (`FaultStep.index`).
         fault_type: The fault type, such as "loss".
-        delay_ms, jitter_ms: The added latency, already multiplied by the run's time scale.
+        delay_ms, jitter_ms: The added latency, already multiplied by the factor that scales all durations in the run.
         percent: The percentage of messages that are lost.
     """
 

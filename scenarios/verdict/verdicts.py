@@ -4,12 +4,14 @@ After a run, the incident's checker (the oracle) searches the run's record files
 was charged twice. The first of these cases that applies gives the verdict:
 1. ERROR: the run could not be completed, or its records are damaged.
 2. VACUOUS (inconclusive): the run did not exercise the failure.
-3. FAIL: there are more violations than the spec allows.
+3. FAIL: there are more violations than the incident allows.
 4. VACUOUS: some work did not finish, or a fix is enabled but the records do not show it taking effect.
 5. PASS.
 
 The verdict is stored in `verdict.json`, together with the SHA-256 of every record file. Later, `verify` can detect a
 modified file and recompute the verdict from the files.
+
+An incident is identified by its `slug`, such as "2pc-in-doubt". It runs in one of two *variants*: broken or fixed.
 """
 
 from __future__ import annotations
@@ -197,7 +199,7 @@ def _verify_run_dir(run_dir: Path, slug: str) -> Outcome:
 
 
 def _first_record_error(run_dir: Path) -> str:
-    """Return the first error in the parameters or the ledgers, or "" if they are intact."""
+    """Return the first error in the run's parameters or ledgers (hash-chained record files), or "" if none."""
     records = Records(run_dir)
     try:
         records.params()

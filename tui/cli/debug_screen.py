@@ -33,8 +33,13 @@ def show_debugger(
 ) -> int:
     """Show the debugger until the user quits, and return the exit code.
 
-    `divergence_warning` is a warning that the run differs from the recorded one, or "". The exit code is 3 if there is
-    such a warning. Otherwise it is 1 if the run violates an invariant, and 0 if it does not.
+    The exit code is 3 if there is a `divergence_warning`. Otherwise it is 1 if the run violates an invariant, and 0 if
+    it does not.
+
+    Args:
+        source: A description of the run, for the title bar.
+        divergence_warning: A warning that the replayed run differs from the saved one, or "".
+        share: If given, the settings of a web server that also shows the screen in browsers.
     """
     from cluster.causes.own.run import ObservedRun
     from cluster.sim.debugger import Debugger

@@ -20,7 +20,7 @@ from cluster.telemetry.history_line import HistoryLine
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 
-# A version 4 repro stores its recording in version 1 of the recording format, but without this file header.
+# The file header of recording format 1. A repro file (format 4) embeds such a recording without the header.
 _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
 
 
@@ -46,7 +46,10 @@ def has_usable_recording(repro: Repro) -> bool:
 
 
 def divergence_note(repro: Repro, path: str, *, shows_recording: bool) -> str:
-    """Return the one-line warning that `debug` and `replay` show for a repro that replays differently."""
+    """Return the one-line warning that `debug` and `replay` show: `path`, the reason for the divergence, and details.
+
+    `shows_recording` means that the stored recording is displayed instead of the new run.
+    """
     note = f"{path}: {describe_divergence(repro)}"
     if shows_recording:
         return f"{note}; showing the stored recording"

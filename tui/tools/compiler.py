@@ -99,7 +99,7 @@ def compile_modules(on_progress: Progress) -> BuildResult:
 
 
 def remove_build(target: Path) -> bool:
-    """Remove the compiled modules. Return whether there were any."""
+    """Remove `target`, the directory of the installed build. Return whether it existed."""
     _remove_abandoned_folders(target)
     if not target.exists():
         return False
@@ -127,7 +127,7 @@ def _require_compiler() -> None:
 
 @contextmanager
 def _build_folder(target: Path) -> Iterator[Path]:
-    """Create a temporary build folder next to `target`."""
+    """Create a temporary build directory next to the installation directory, `target`."""
     build_dir = target.with_name(f"{target.name}.{os.getpid()}")
     try:
         _remove_abandoned_folders(target)
@@ -140,14 +140,17 @@ def _build_folder(target: Path) -> Iterator[Path]:
 
 
 def _remove_abandoned_folders(target: Path) -> None:
-    """Remove the folders of compilers that were killed."""
+    """Remove the temporary build directories next to `target` whose `faultline compile` process was killed."""
     for left in target.parent.glob(f"{target.name}.*"):
         if left.suffix[1:].isdecimal() and not psutil.pid_exists(int(left.suffix[1:])):
             shutil.rmtree(left)
 
 
 def _compiler_python(venv: Path) -> Path:
-    """Return the interpreter that has the build tools: `venv`'s in a checkout, otherwise the current one."""
+    """Return the Python interpreter that has the build tools.
+
+    In a source checkout, this is the interpreter of `venv`. In any other installation, it is the current one.
+    """
     if not _in_checkout():
         return Path(sys.executable)
     bootstrap = [sys.executable, "-I", str(native.ROOT / "requirements" / "bootstrap.py"), "native", str(venv)]
@@ -184,7 +187,7 @@ def _compile(python: Path, build_dir: Path) -> None:
 
 
 def _collect_compiled_files(source_copy: Path, output: Path) -> None:
-    """Copy the extension modules into one flat folder, and write the manifest."""
+    """Copy the extension modules into `output`, without subdirectories, and write the manifest."""
     output.mkdir()
     files: dict[str, str] = {}
     for path in sorted(source_copy.rglob("*.so")):

@@ -28,7 +28,7 @@ class EndpointView(NamedTuple):
         generation: Increases each time the subject restarts. 0 if the subject is unknown.
         version: The highest version of the subject's keys that the view has.
         gc_version: The version up to which tombstones have been purged.
-        keys: The keys that the gossip key workload has set on the subject.
+        keys: The subject's keys in this view. Only keys that the test workload has set are listed.
         alive: False if the observer suspects the subject.
     """
 
@@ -83,7 +83,10 @@ class GossipSample(msgspec.Struct, frozen=True):
 def build_gossip_sample(
     node: NodeId, at_us: Micros, epoch: int, rounds: int, status: GossipStatus, beliefs: Iterable[PeerStatus]
 ) -> GossipSample:
-    """Combine the parts of a node's periodic report into a sample."""
+    """Build a sample from a node's periodic report.
+
+    `status` is the node's own gossip state, and `beliefs` are its views of its peers.
+    """
     workload = {keys.node: keys for keys in status.workload_keys}
     own = workload.get(node, _NO_KEYS)
     views = {node: EndpointView(status.generation, status.heartbeat, status.version, own.gc_version, own.keys)}

@@ -54,7 +54,7 @@ class ChangeHistory:
         return self.discarded_count + bisect_right(self.changes, revision, key=_get_revision)
 
     def replaced_since(self, revision: int, first: str, end: str | None) -> dict[str, KeyValue | None]:
-        """Return the state at `revision` of each key in [first, end) that has changed since."""
+        """Find the keys in [first, end) that changed after `revision`, and return their state as of `revision`."""
         # There is no index by key. That keeps a write at two list appends, but a read must scan the later changes.
         previous: dict[str, KeyValue | None] = {}
         for position in range(self.first_change_after(revision) - self.discarded_count, len(self.changes)):

@@ -10,8 +10,9 @@ The caller processes a `Ready` in this order:
 
 `events` are for telemetry.
 
-Recordings store the field names of the events, so a renamed field keeps its old name with `field(name=...)`. The same
-applies to `Received`, `Persisted` and `ProcessResumed`, whose field names also enter the simulator's trace hash.
+Saved runs store the field names of the events and of `Received`, `Persisted` and `ProcessResumed`. A renamed field must
+therefore keep its old serialized name, with `field(name=...)`. The field names of those three inputs are also part of
+the hash that identifies a simulated run.
 
 No type here has reference cycles, so all opt out of garbage collector tracking.
 """

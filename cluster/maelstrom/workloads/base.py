@@ -18,7 +18,7 @@ class Operation(msgspec.Struct, gc=False):
     Attributes:
         f: The operation's name in the history.
         value: The invocation's value in the history (see `cluster.check.workloads.history`).
-        request: The request body without `msg_id`, or None for an operation that only the client performs.
+        request: The request body without `msg_id`. None if the operation sends nothing, such as Kafka's `assign`.
         is_read: Whether the operation changes nothing. If so, an unknown outcome is recorded as a failure.
         key: The register's name in the history. Empty for all workloads but lin-kv.
     """
@@ -45,8 +45,8 @@ class Client:
 class Workload:
     """Generates operations and interprets their responses.
 
-    At the end of a run, a client of each node performs the *final reads* (`final_operations`). This *round* is repeated
-    until the operations succeed and `has_converged` returns True, or until a deadline passes.
+    At the end of a run, one client per node performs the *final reads* (`final_operations`). They are repeated in
+    rounds until they succeed and `has_converged` returns True, or until a deadline passes.
     """
 
     # Whether the final reads must succeed on every running node. If False, one node is enough.
@@ -85,7 +85,10 @@ class Workload:
 
 
 def require_field(response: Body, field: str, expected_type: Any = Any, type_description: str = "") -> Any:
-    """Return a response field. Raise `InvalidMessage`, quoting `type_description`, unless it has `expected_type`."""
+    """Return a response field. Raise `InvalidMessage` if the field is missing or is not of `expected_type`.
+
+    `type_description` names the expected type in the error message.
+    """
     if field not in response:
         raise InvalidMessage(f'{response["type"]} has no "{field}": {quote_value(response)}')
     try:

@@ -4,8 +4,8 @@ The router runs the fault-injecting proxy, the servers' health probes and the wo
 *supervisor*, the process that controls the lab, and sends reports back.
 
 The supervisor starts the servers and their *adapters*, the user's programs that translate the workload's requests to a
-server's protocol. Before such a process runs its program, it connects to the router and hands over its standard I/O
-pipes.
+server's protocol. Each new server or adapter process first connects to the router and hands over its standard I/O
+pipes. Only then does it execute its program.
 
 Invariants:
 - The router learns a server's process group from that handover. The proxy identifies connections by process group, so
@@ -104,7 +104,7 @@ async def _serve(spec: control.RouterSpec, listener: socket.socket, supervisor: 
 class ServerRouter:
     """The router's state and main loop.
 
-    `listener` accepts the pipe handovers, and `supervisor` is the socket that `run` connects to the supervisor.
+    `listener` accepts the pipe handovers. `supervisor` is the control socket, which `ServerRouter.run` connects.
     """
 
     def __init__(
@@ -252,7 +252,7 @@ class ServerRouter:
     async def _await_cluster(self, request_id: int) -> None:
         """Respond to `request_id` once the workload can start.
 
-        Wait for the workload's clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
+        The workload's clients must be ready. Also wait for a leader, but for at most `_FIRST_LEADER_TIMEOUT_US`.
         """
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.options.init_timeout_us)
         has_roles = any(server.role for server in self._spec.servers)

@@ -3,12 +3,12 @@
 Runs as the process `users` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
 separately.
 
-The traffic is the same in both variants. Each user sends to all gateways concurrently, one pipeline (a batch of
-requests) at a time per gateway.
+The traffic is the same with and without the incident's fix. Each user sends to all gateways concurrently, one pipeline
+(a batch of requests) at a time per gateway.
 
 Process args:
-    shares: The workload: the number of requests that `mallory` and `carol` send to each `gateway`.
-    percent: The percentage of the workload to send.
+    shares: One dict per gateway. `gateway` is the gateway's name, and `mallory` and `carol` are request counts.
+    percent: The percentage of those requests to send.
     lasts_ms: The time over which steady traffic is spread.
     carol: Whether carol's requests go to all gateways ("spread") or only to gw2 ("pinned").
     timing: When mallory sends her requests.

@@ -14,7 +14,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
 
     Attributes:
         action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
-            `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks the first page.
+            `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks when the trainee was first paged.
         served: Fraction of the expected requests that were served.
         impact: The customer impact, counted in `Debrief.impact_unit`. If it is None, `violations` is shown instead.
     """
@@ -113,14 +113,15 @@ class Debrief(msgspec.Struct, frozen=True):
     is_diagnosis_correct: bool
     counter_evidence: str  # what rules out a wrong diagnosis
     key_signal: str  # the observation that identifies the root cause
-    evidence: str  # a sentence that lists the trainee's pins and the relevant log files
+    evidence: str  # a sentence that lists what the trainee marked as evidence, and the relevant log files
 
     mitigations: tuple[Mitigation, ...]
     lesson: str
     action_items: tuple[str, ...]  # for the post-mortem
-    effects: EffectsSummary | None = None  # None in the lab drill, where the right mitigation depends on the fault
+    # None in the drill on a plain Raft cluster, where the right mitigation depends on the injected fault.
+    effects: EffectsSummary | None = None
 
-    penalties: tuple[LostPoints, ...] = ()  # subtracted from the sum of `parts`, as for hints
+    penalties: tuple[LostPoints, ...] = ()  # subtracted from the sum of `parts`, for example for using a hint
     incomparable_reason: str = ""  # why a valid score cannot be compared with other trainees' scores
     pins: tuple[AssessedPin, ...] = ()  # the lines marked as evidence; empty under version 1 of the scoring rules
     detail_review: DetailReview | None = None  # None if no detail question was scored

@@ -1,6 +1,7 @@
 """The values of an incident's settings, as the run screen shows and changes them.
 
-A variant has two sets of values, which differ after the user changes a setting between runs:
+An incident runs in two *variants*, broken and fixed. Each variant has two sets of values, which differ after the user
+changes a setting between runs:
 - The *displayed* values are those that the run on screen used.
 - The *editable* values are those of the run in progress or, if there is none, of the next run.
 """
@@ -42,7 +43,7 @@ def differing_values(view: IncidentView) -> dict[str, tuple[str, str]]:
 
 
 def value_cycle(view: IncidentView, setting: SettingInfo, variant: str) -> tuple[str, ...]:
-    """Return the values that repeated presses of the change key give a setting, in order."""
+    """Return a setting's values in the order in which the user cycles through them, starting with the next one."""
     last_tried = "" if view.accepts_commands(variant) else displayed_values(view, variant).get(setting.name, "")
     # The fixed value directly follows the value that the last run tried, so that one key press selects the fix. If
     # there is no such run, or it already used the fixed value, the fixed value follows the broken value instead.

@@ -21,8 +21,8 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
     Attributes:
         node: The transaction's index in the history, which also numbers its node in the dependency graph.
         writes: The values written to each key, in order.
-        is_committed: Whether it was acknowledged, or its outcome is unknown but a later analysis finds that an
-            acknowledged transaction read its writes.
+        is_committed: True for an acknowledged transaction. A later analysis also sets it for a transaction with an
+            unknown outcome, if an acknowledged transaction read its writes.
     """
 
     node: int
@@ -106,7 +106,7 @@ def _is_step(step: Any, write_name: str) -> bool:
 
 
 def _matches_request(step: Any, request: Sequence[Any]) -> bool:
-    """Return whether a step of the result corresponds to the step `request` of the request."""
+    """Return whether the returned `step` repeats the requested step, `request`. A read's value may differ."""
     if not is_array(step) or len(step) != 3 or step[0] != request[0] or identify(step[1]) != identify(request[1]):
         return False
     return step[0] == "r" or identify(step[2]) == identify(request[2])

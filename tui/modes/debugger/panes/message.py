@@ -1,8 +1,8 @@
-"""The debugger's MESSAGE pane, which shows the details of the selected diagram row.
+"""The debugger's MESSAGE pane, which shows the details of the selected row of the sequence diagram.
 
 - For a message: its content, its delivery, and the state changes at its receiver.
 - For an event within one node, such as a timeout: the state changes.
-- For a fold (a row of collapsed routine messages): message counts by kind.
+- For a row that summarizes many repetitive messages, such as heartbeats: message counts by kind.
 
 A `Turn` is one node's handling of one input.
 """
@@ -31,7 +31,7 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-_LABEL_WIDTH = 10  # in cells
+_LABEL_WIDTH = 10  # in terminal columns
 # Display names of a node's state fields.
 _FIELD_DISPLAY_NAMES = {
     "last_index": "last index",
@@ -117,7 +117,7 @@ def _render_receiver_changes(turn: Turn, width: int) -> Iterator[Row]:
 
 
 def _render_unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
-    """Yield the node's state fields that `turn` did not change. They usually fit only in the zoomed pane."""
+    """Yield the node's state fields that `turn` did not change. They usually fit only if the pane is maximized."""
     yield ()
     for field in FIELDS:
         if turn.change(field) is None and not field.endswith("_us"):

@@ -1,4 +1,8 @@
-"""The NODES pane: each node's process, inferred role, resource usage, unread input and pending requests."""
+"""The NODES pane of `faultline own`, which runs the user's own programs as the nodes of a cluster.
+
+It shows each node's process, role, resource usage, unread input and pending requests. The role is inferred from the
+messages between the nodes.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from tui.widgets.drawing.spans import duration, fit, window_around
 
 # Input that has been unread for this long means that the node is not reading.
 UNREAD_WARNING_US: Micros = SECOND // 2
-_FIXED_WIDTH = 23  # the cursor, name, side and state
+_FIXED_WIDTH = 23  # the cursor, the node's name, its side of a network partition, and its state
 _STATE_WIDTH = 12
 # Maps node states to their display names. Other states are shown unchanged.
 _STATE_NAMES = {"follower": "up", "dead": "down"}

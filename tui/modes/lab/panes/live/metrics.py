@@ -1,6 +1,7 @@
 """The METRICS pane: sparklines, active faults and check results.
 
-A *sparkline* is a one-row bar chart of a metric over time. A *check* is an invariant that the lab's checkers verify.
+A *sparkline* is a one-row bar chart of a metric over time. A *check* verifies one property of the cluster, such as
+linearizability.
 
 Invariants:
 - All sparklines cover the same period, and end at the current time.
