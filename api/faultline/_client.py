@@ -1,7 +1,7 @@
 """The connection between a `Lab` object and its *supervisor*, the process that runs the cluster and the checkers.
 
-For example, `Lab.run("crash leader")` sends its command through a `LabClient` and waits for the response. The client
-also receives the lab's events, runs the final checks and stops the lab.
+A *lab* is a running local cluster. For example, `Lab.run("crash leader")` sends its command through a `LabClient` and
+waits for the response. The client also receives the lab's events, runs the final checks and stops the lab.
 
 Invariants:
 - Every wait ends when the lab stops.

@@ -1,6 +1,9 @@
-"""Checks before a run that external servers are usable, in a subprocess (`python -m cluster.backends.probe`).
+"""Checks that the user's external servers are usable before a run starts.
 
-A subprocess is needed because client libraries do not survive a fork, and a DNS lookup cannot be cancelled.
+A *backend* is a service that the run depends on. It has a *kind*, such as etcd or Redis, and one or more servers.
+
+The checks run in a subprocess (`python -m cluster.backends.probe`), because client libraries do not survive a fork, and
+a DNS lookup cannot be cancelled.
 
 Invariants:
 - URLs are passed on standard input, so that no password appears on a command line.
@@ -41,7 +44,7 @@ class ProbeResult(msgspec.Struct, frozen=True):
 
     Attributes:
         error: Why too few servers are usable, or "" on success.
-        min_ttl_ms: The servers' minimum lease TTL in milliseconds, or 0 if there is none.
+        min_ttl_ms: The shortest lease TTL that the servers allow, in milliseconds, or 0 if they have no minimum.
     """
 
     error: str = ""

@@ -1,7 +1,8 @@
-"""Lays out a trace as the rows of the debugger's sequence diagram.
+"""Lays out a *trace*, the history of a run in numbered *steps*, as the rows of the debugger's sequence diagram.
 
 Related messages share a row: for example, the four vote requests of one broadcast, even if other messages arrived
-between them. Rows of unimportant messages, such as heartbeats, are marked as collapsible for `folding`.
+between them. Rows of unimportant messages, such as heartbeats, are marked as collapsible. The `folding` module
+collapses them later.
 
 A `Turn` is one node's handling of one input, such as a message or a timer.
 
@@ -211,7 +212,7 @@ class Diagram:
             self._add_delivery(turn, delivery.sent, role_before)
 
     def _add_local_event(self, turn: Turn) -> None:
-        """Add a row for a turn that received no traced message, if the node did something notable in it."""
+        """Add a row for a turn whose input is not a message in the trace, such as a timer. Skip uneventful turns."""
         changes_role = turn.change("role") is not None and turn.input_kind not in (START, TRACE_STARTED)
         if (
             changes_role

@@ -1,6 +1,7 @@
-"""Parses search patterns: `role leader of n4`, `RequestVote from n4 lost`, `commit 21`.
+"""Parses the patterns with which a debugger user searches a run for messages and events.
 
-The names of the messages and events come from the protocols of the run.
+For example, `role leader of n4` matches n4 becoming leader, and `RequestVote from n4 lost` matches n4's lost vote
+requests. Each protocol that the nodes run, such as Raft, defines its own message and event names (see `ProtocolSet`).
 """
 
 from __future__ import annotations
@@ -34,12 +35,12 @@ class WordReader:
 
     @property
     def next_word(self) -> str:
-        """The normalized next word, or "" at the end of the line."""
+        """The next word in lower case, or "" at the end of the line."""
         return self._words[0].key if self._words else ""
 
     @property
     def word_after_next(self) -> str:
-        """The normalized word after the next one, or ""."""
+        """The word after the next one in lower case, or ""."""
         return self._words[1].key if len(self._words) > 1 else ""
 
     @property
@@ -82,8 +83,8 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
 
-    In a trace of user-supplied nodes, a pattern that starts with neither a node nor an event is
-    parsed by `_read_user_message`. It can also contain text to find in a message's body.
+    If the nodes are the user's own programs, a message pattern can also contain text to find in the message's body.
+    `_read_user_message` parses that form. It gets every pattern that starts with neither a node nor an event.
     """
     start = line.column - 1
     if (

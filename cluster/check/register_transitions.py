@@ -6,8 +6,9 @@ in which each operation is represented by its `RegisterOp.bit`.
 
 The completed operation can go in two places:
 - At the end of the linearization (`linearize_now`).
-- Just before the latest linearized write, if it was already pending then (`linearize_backdated`). For example, write(1)
-  and write(2) overlap, and write(2) is linearized. *Backdating* write(1) leaves the register at 2.
+- Just before the latest linearized write (`linearize_backdated`). This is called *backdating*. The operation must have
+  been pending when that write was linearized. For example, write(1) and write(2) overlap, and write(2) is linearized.
+  Backdating write(1) leaves the register at 2.
 
 The returned configurations do not contain the completed operation, because it is no longer pending.
 """
@@ -104,7 +105,7 @@ def _linearize_without_cas(
 
 
 def _backdate_write(pending: PendingOperations, config: Configuration, bit: int, value: Value) -> Configuration:
-    """Backdate the write `bit` of `value`, and the pending reads of that value that can be backdated with it."""
+    """Backdate a write of `value`, and any pending reads of `value` that allow it. `bit` identifies the write."""
     current_value, linearized, backdatable = config
     backdated = bit | (pending.reads_of.get(value, 0) & backdatable)
     return current_value, linearized | backdated, backdatable & ~backdated
@@ -134,7 +135,7 @@ def _observed_values(op: RegisterOp) -> tuple[Value, ...]:
 def _find_useful_cas(pending: PendingOperations, completed: RegisterOp) -> int:
     """Return the mask of the pending CAS operations that may have to be linearized before `completed`.
 
-    These are all the others, except those with an unknown outcome whose new value no operation reads or expects.
+    A CAS is left out if its outcome is unknown and no operation reads or expects its new value.
     """
     other_cas = pending.cas & ~completed.bit
     useful = other_cas & ~pending.indeterminate

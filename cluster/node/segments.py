@@ -35,7 +35,7 @@ from cluster.storage.wal_writer import WalWriter
 _RECORD_OVERHEAD_BYTES: Final = 256
 _ENTRY_OVERHEAD_BYTES: Final = 24
 _get_data = attrgetter("data")
-# Both commands that open a user's log, `live --data` and `recover`, have this option.
+# `faultline live --data` and `faultline recover` are the commands that open a user's log. Both accept `--damaged`.
 _DAMAGED_OPTION_HINT: Final = "use --damaged to continue with the readable part of the log"
 
 
@@ -126,7 +126,8 @@ class SegmentedLog:
         writer.mark_synced()
 
     def _delete_old_segments(self, keep_from: int) -> None:
-        """Delete segments that end before `keep_from`, oldest first and with a sync each, so that no gap appears."""
+        """Delete the segments that end before the log index `keep_from`."""
+        # Delete the oldest first and sync after each deletion, so that a crash leaves no gap in the log.
         while self._last_index_before_segment.get(self._oldest_segment + 1, keep_from) < keep_from:
             segment_files.segment_path(self._directory, self._oldest_segment).unlink()
             os.fsync(self._directory_fd)

@@ -1,8 +1,9 @@
 """Checks a simulated run while it executes, and ends the run at the first violation.
 
-The simulator passes the nodes' events and states to the *monitors*, which a live lab uses too. Each monitor checks one
-invariant, for example that no term has two leaders. The simulator also passes in the client history, which is checked
-for linearizability. Gossip has separate checks, in `cluster.sim.gossip_checker`.
+The simulator passes the nodes' events and states to the *monitors*. Each monitor checks one invariant, for example that
+no term has two leaders. A *live lab*, which is a cluster of real processes, uses the same monitors. The simulator also
+passes in the client history, which is checked for linearizability. Gossip has separate checks, in
+`cluster.sim.gossip_checker`.
 
 A caller can observe the run through a *listener*, a callback that receives the events and the client history that a
 live lab would emit. Attaching a listener does not change the run.
@@ -151,7 +152,9 @@ class RunChecker:
                 first = False
 
     def check_state(self, host: Host, *, skip_unchanged: bool = False) -> None:
-        """Send a node's state to the monitors. `skip_unchanged` allows skipping an unchanged non-leader.
+        """Send a node's state to the monitors.
+
+        With `skip_unchanged`, a state that equals the last one sent may be skipped. A leader's state is always sent.
 
         Call this only after the node has finished handling an input, so that the monitors have all of its events.
         """

@@ -1,7 +1,7 @@
-"""Executes operator commands against a live lab, with one handler per kind of command.
+"""Executes commands such as `crash leader` against a *lab* (a running cluster), with one handler per kind of command.
 
-The *issuer* is the name of the client that sent a command. A handler's `unresolved` parameter is the command as parsed,
-for use in error messages.
+The *issuer* is the name of the client that sent a command. Some handlers receive their command twice: once with
+targets such as `leader` replaced by node IDs, and once as `unresolved`, with the user's own words for error messages.
 
 Invariants:
 - Targets that name a role, such as `leader`, are resolved to nodes here, from a `Roster` (a snapshot of the cluster) at

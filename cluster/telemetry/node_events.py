@@ -1,6 +1,7 @@
 """The events that a node reports about itself and its peers. Each is that node's local view, which may be wrong.
 
-`cluster.telemetry.events` has the rules that apply to all events.
+A field's `name=` is its former name, which `faultline export` still writes. `cluster.telemetry.events` has the rules
+that apply to all events.
 """
 
 from __future__ import annotations
@@ -110,7 +111,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
 
 
 class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):
-    """A node's new role, term or leader. `reason` describes `cause` for display."""
+    """A node's new role, term or leader. `cause` says why it changed, and `reason` says the same as display text."""
 
     node: NodeId
     at_us: Micros
@@ -122,7 +123,10 @@ class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):
 
 
 class VoteReported(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
-    """The response of `node` to a vote request, or to a pre-vote if `pre`. `reason` describes `cause` for display."""
+    """The response of `node` to a vote request. `pre` is true if the request was for a pre-vote.
+
+    `cause` says why the vote was granted or denied, and `reason` says the same as display text.
+    """
 
     node: NodeId
     at_us: Micros
@@ -146,9 +150,9 @@ class MembershipReported(msgspec.Struct, frozen=True, array_like=True, tag="grou
 
 
 class SnapshotSaved(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
-    """A node took a snapshot at `index` (`leader` is ""), or installed one that it received from `leader`.
+    """A node saved a snapshot of its state at the log index `index`. Its log now starts at `first_index`.
 
-    The node's log now starts at `first_index`.
+    `leader` is the node that sent the snapshot, or "" if the node took the snapshot itself.
     """
 
     node: NodeId

@@ -6,7 +6,8 @@ import re
 import shlex
 from typing import Final
 
-# Beyond C0: DEL and C1, the line and paragraph separators, and the bidirectional formatting characters.
+# The control characters above U+001F: DEL, the C1 controls, the line and paragraph separators, and the bidirectional
+# formatting characters.
 _OTHER_CONTROLS: Final = r"\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069"
 CONTROL_CHARACTER: Final = re.compile(rf"[\x00-\x1f{_OTHER_CONTROLS}]")
 _CONTROL_EXCEPT_LAYOUT: Final = re.compile(rf"[\x00-\x08\x0b-\x1f{_OTHER_CONTROLS}]")
@@ -16,15 +17,18 @@ _XML_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"
 # Inline syntax of CommonMark and GitHub. An underscore between two letters or digits is literal, and stays readable.
 _MARKDOWN_INLINE: Final = r"[\\`*\[\]<>&|~$#@]|(?<![^\W_])_|_(?![^\W_])|:(?=//)|(?<=[wW]{3})\."
 _MARKDOWN_BLOCK_START: Final = r"\A(\d*)((?<=\d)[.)](?= |\Z)|(?<!\d)[-+=])"
-# `#` starts an entity, `;` a statement, `<` and `&` HTML, `%%` a directive, `$$` a formula, and a backtick starts
-# Markdown or ends a fence.
+# In Mermaid, `#` starts an entity, `;` a statement, `<` and `&` HTML, `%%` a directive, `$$` a formula. A
+# backtick starts Markdown or ends a code fence.
 _MERMAID_SYNTAX: Final = r"[#;<&`]|%(?=%)|(?<=%)%|\$|(?:(?<=wrap)|(?<=\bfa)|(?<=\bfa[bklrs])):"
 # A spreadsheet ignores leading spaces and quotes, accepts full-width signs, and in many locales splits cells at ";".
 _CSV_FORMULA_START: Final = r"(?:\A|(?<=;))(?=[\s\"\u200b-\u200d\ufeff]*+[=+\-@\uff1d\uff0b\uff0d\uff20])"
 
 
 def escape_controls(text: str) -> str:
-    """Write control characters other than newline and tab as `\\uXXXX`. JSON and EDN strings keep their value."""
+    """Write control characters other than newline and tab as `\\uXXXX`.
+
+    JSON and EDN use the same escape sequence, so a string in either format still decodes to the same value.
+    """
     return _CONTROL_EXCEPT_LAYOUT.sub(_unicode_escape, text)
 
 

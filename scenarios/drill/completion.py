@@ -1,8 +1,8 @@
 """Tab completion and inline help for the commands that a trainee types during an on-call drill.
 
 A command is either an *action*, which is recorded in the drill, such as `restart w1`, or a *query*, which only displays
-something, such as `ps`. The modules `actions` and `queries` define them. `drill --lines` and scripts use the same
-commands. The functions here are pure.
+something, such as `ps`. The modules `actions` and `queries` define them. Scripts and the plain-text interface
+(`faultline drill --lines`) use the same commands. The functions here are pure.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def complete_line(
 
     Args:
         spec: Supplies the settings and values for `mitigate`.
-        plan: Supplies the candidate root causes, whose letters complete `diagnose`.
+        plan: Supplies the candidate root causes for `diagnose`. Each has a letter, as in a multiple-choice question.
         processes: The process names for `log` and `restart`.
         files: The log files for `pin`, which attaches a log line as evidence.
     """

@@ -89,5 +89,5 @@ class LogEntry(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def reference(self) -> str:
-        """The ID with which the trainee marks the line as evidence, such as `4:ledger/payd:12`."""
+        """The ID with which the trainee marks the line as evidence: `BATCH:FILE:LINE`, as in `4:ledger/payd:12`."""
         return f"{self.batch}:{self.line.file}:{self.line.number}"

@@ -5,8 +5,9 @@ An intent is one logical operation, such as a payment. Each request that is sent
 Process arguments:
     server, method: The process and RPC method to call.
     intents: A list of dicts, each with an `id`.
-    sends: Maps each request field to the intent field that supplies it.
-    key: The name of an idempotency key rule in `scenarios.kit.keys.RULES`.
+    sends: Maps each request field to the intent field that supplies it. With `{"payment": "id"}`, the intent's `id`
+        is sent as `payment`.
+    key: How idempotency keys are generated: a name from `scenarios.kit.keys.RULES`, such as "per_attempt".
     in_turn: The name of the intent field that groups intents into sequences, such as "user". The intents of one
         sequence are sent one at a time.
     at_once: How many sequences run concurrently.
@@ -61,7 +62,7 @@ class Requester:
         )
 
     async def submit_all(self) -> None:
-        """Submit all intents, tracing `intent.settled` for each, and then wait for `linger_ms`."""
+        """Submit all intents, and then wait for `linger_ms`. Emit the trace event `intent.settled` as each one ends."""
         sequences: dict[str, list[dict[str, Any]]] = {}
         for intent in self._process.args["intents"]:
             sequences.setdefault(str(intent[self._process.args["in_turn"]]), []).append(intent)

@@ -2,7 +2,7 @@
 
 Invariants:
 - Only directories whose name matches that of a run directory are deleted.
-- A directory that is in use holds a shared `flock` and is kept. The kernel releases the lock if its holder dies.
+- A directory is kept while a process holds a shared `flock` on it. The kernel releases the lock if that process dies.
 """
 
 from __future__ import annotations

@@ -17,8 +17,9 @@ Each fault has exactly one trigger, which is one of these:
 A target can also be part of a backend, which is a service that the incident depends on. The backend `kv` consists of
 the servers `kv1`, `kv2` and so on, and the role `kv.leader` means the server that is the leader when the fault starts.
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `type`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+Some attributes of `Fault` have a different key in TOML. For example, "do (key `type`)" below means that a spec writes
+`type` for the attribute `do`. Older keys, such as `do` and the `ms` in `name="ms"`, are still accepted (see
+`scenarios.spec.aliases`).
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Return the failpoints that the faults name as triggers, such as "pay.before_charge@w1", whatever the settings."""
+    """Return the failpoints that trigger the faults, such as "pay.before_charge@w1". `when` conditions are ignored."""
     failpoints = [fault.on.removeprefix("failpoint:") for fault in faults if fault.on.startswith("failpoint:")]
     return tuple(dict.fromkeys(failpoints))
 
@@ -114,7 +115,10 @@ def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
 def expand_in_turn_faults(
     faults: Iterable[Fault], numbered_processes: Mapping[str, tuple[str, ...]]
 ) -> tuple[Fault, ...]:
-    """Replace each `in_turn` fault of a validated spec with one fault per process of `numbered_processes[target]`."""
+    """Replace each `in_turn` fault of a validated spec with one fault per process.
+
+    `numbered_processes` maps a target, such as "w", to its processes, such as ("w1", "w2").
+    """
     return tuple(
         expanded
         for fault in faults

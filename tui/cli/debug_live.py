@@ -1,6 +1,6 @@
 """Runs debugger commands against a lab (a real cluster), for `faultline debug --live` without the full-screen UI.
 
-The lab is frozen between debugger commands. It is always shut down and cleaned up when faultline exits.
+The whole lab is paused between debugger commands. It is always shut down and cleaned up when faultline exits.
 """
 
 from __future__ import annotations

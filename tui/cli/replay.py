@@ -1,4 +1,8 @@
-"""`faultline replay FILE`: open a recording, a repro or an incident's run directory in the dashboard."""
+"""`faultline replay FILE`: show a past run in the dashboard.
+
+FILE is a recording, the directory of an incident run, or a *repro*: a file that `faultline sim` saves so that a
+simulated run can be repeated.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +79,7 @@ def command(
 
 
 def _print_as_text(file: str) -> int:
-    """Print the recording as the announcements of `live --lines`, each with its time."""
+    """Print the recording in the plain-text format of `faultline live --lines`, with a time before each line."""
     from cluster.telemetry.fold import fold
     from cluster.telemetry.view import EMPTY
     from cluster.text.plaintext import mask_controls

@@ -1,13 +1,14 @@
 """The keys that all modes share, such as help and quit.
 
-Each key belongs to a *scope*, and `Mode.scopes` returns the scopes that are enabled. Most modes enable all of these:
+A *mode* is one feature of the dashboard, such as the debugger. Each key belongs to a *scope*, and `Mode.scopes` returns
+the scopes that a mode enables. Most modes enable all of these:
 
 | Scope     | Keys                                                               |
 |-----------|--------------------------------------------------------------------|
-| "global"  | Help, theme and suspend. Even the demo enables these.              |
+| "global"  | Help, theme and suspend. Even the demo mode enables these.         |
 | "tools"   | Copy, command palette and quit                                     |
 | "rows"    | Up, down, page up and page down                                    |
-| "panes"   | Next and previous pane, zoom, newest line and back                 |
+| "panes"   | Next and previous pane, zoom, End (newest line) and Esc (back)     |
 | "present" | Presentation mode                                                  |
 | "tabs"    | Switching screens, and `!` to lock the keys that inject faults     |
 

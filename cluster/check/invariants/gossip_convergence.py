@@ -1,7 +1,8 @@
 """Gossip convergence: once all faults are healed, each node's state must reach every other node.
 
 The check has no deadline. It reports a node that is still behind and has made no progress for too many gossip rounds.
-This is valid only if no messages are lost and no keys change after healing, so the check runs only in the simulator.
+A lack of progress indicates a bug only if, after healing, no messages are lost and no node changes its state. The check
+therefore runs only in the simulator.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.gossip_invariants import CONVERGENCE
 from cluster.telemetry.violations import ViolationDetail
 
-# Peers are chosen at random, so even a correct node can exceed `stalled_rounds_max`. This is the accepted risk.
+# Peers are chosen at random, so even a correct node can exceed `stalled_rounds_max`. This is the accepted
+# probability of such a false alarm.
 FALSE_ALARM_PROBABILITY = 1e-12
 
 

@@ -1,7 +1,7 @@
 """The commands that inject network faults: partitions, latency, loss, duplication, reordering and bandwidth limits.
 
-A *link* is the one-way path from one node to another. In every command, `for_us` is the fault's duration. 0 selects the
-default, which `cluster.commands.model` defines.
+A *link* is the one-way path from one node to another. In every command, `for_us` is the fault's duration. If it is 0,
+the fault lasts for `cluster.commands.model.FAULT_DEFAULT_US`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
 
     With `one_way` there are two sides, and only messages from the first to the second are lost.
 
-    The target `rest` stands for the nodes that no side names. If it is not used, those nodes can reach every side.
+    In a side, the word `rest` stands for all nodes that are not listed. Without `rest`, unlisted nodes can reach every
+    side.
     """
 
     sides: tuple[Targets, ...]
@@ -64,7 +65,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
         return self.sides
 
     def resolved(self, roster: Roster) -> Self:
-        """Resolve each side. `rest` is every node that no side names."""
+        """Return a copy in which words such as `leader` and `rest` are replaced by node IDs."""
         named: list[NodeId] = []
         for side in self.sides:
             named += resolve(_without_rest(side), roster)

@@ -8,7 +8,7 @@ appending a log entry:
 3. A quorum acknowledges the broadcast. The round's reads may be served once their read index is applied.
 
 Invariants:
-- No read is confirmed before the leader has committed an entry of its term, because its commit index may be stale.
+- No read is confirmed before the leader has committed an entry of its term. Until then, its commit index may be stale.
 - A context is never reused. In etcd, reused contexts caused stale reads.
 """
 
@@ -59,7 +59,10 @@ class ReadIndexQueue:
         return ready
 
     def requeue(self) -> None:
-        """Return the reads of all unconfirmed rounds to `waiting`. Called after this process was paused."""
+        """Return the reads of all unconfirmed rounds to `waiting`.
+
+        A leader calls this after its process was paused, because it must confirm its leadership with a new broadcast.
+        """
         self.waiting = [context for read_round in self._rounds for context in read_round.contexts] + self.waiting
         self._rounds.clear()
 

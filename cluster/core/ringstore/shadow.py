@@ -6,9 +6,10 @@ removed. So the node does not trust the ring on its disk, and requests the curre
 
 After a restart of the whole cluster, no node is serving. A node therefore starts with its own ring in two cases:
 - It is a seed itself, and either all other seeds are also starting or the round has timed out.
-- The policy enables `saved_peers`, and a majority of the nodes in its own ring are starting.
+- A majority of the nodes in its own ring are starting. This case needs the setting `RingstorePolicy.saved_peers`, which
+  makes the node contact those nodes as well as the seeds.
 
-Any other node exits or keeps waiting when the round times out, as the policy's `on_no_seed` specifies.
+Any other node exits or keeps waiting when the round times out, as `RingstorePolicy.on_no_seed` specifies.
 """
 
 from __future__ import annotations

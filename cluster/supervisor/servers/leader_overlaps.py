@@ -51,7 +51,10 @@ class LeaderOverlaps:
         self.total_us: Micros = 0
 
     def feed(self, counts: TrafficCounted, lab_us: Micros) -> list[Overlap]:
-        """Process a traffic report from lab time `lab_us`, and return the overlaps that it confirms."""
+        """Process the traffic report `counts`, and return the overlaps that it confirms.
+
+        `lab_us` is the time of the report, on a clock that stops while the user has frozen the cluster.
+        """
         leaders_by_term: defaultdict[int, list[NodeId]] = defaultdict(list)
         for server in counts.nodes:
             if server.role == LEADER:

@@ -57,7 +57,7 @@ def build_plan(workload: Workload, author: str, edits_setting: str) -> TypingPla
 
     `edits_setting` is the value of the `edits` setting, which selects where the editors type:
     - "both_ends": bob types at the end of the text, and alice at the beginning.
-    - "one_place": Both insert their words at the beginning, and delete nothing.
+    - "one_place": alice and bob insert their words at the beginning, and delete nothing.
     - "one_word": bob deletes the first word of the initial text, while alice inserts after it and carol before it.
     """
     keystrokes = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
@@ -73,7 +73,10 @@ def build_plan(workload: Workload, author: str, edits_setting: str) -> TypingPla
 
 
 def find_caret(text: str, plan: TypingPlan, inserted_words: Sequence[str]) -> int:
-    """Return the position after the last inserted word that is still in the text, or else the plan's start."""
+    """Return the position after the last of `inserted_words` that is still in the text.
+
+    If there is no such word, return the position at which `plan` starts typing.
+    """
     for word in (*reversed(inserted_words), plan.starts_after_word):
         offset = _find_word(text, word) if word else None
         if offset is not None:

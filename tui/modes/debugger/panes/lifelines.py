@@ -3,7 +3,8 @@
 Each column has a heading, such as `n1 ★ term 2`, above a vertical line called the *lifeline*. The lifeline shows the
 node's state by its shape, so that colour is not needed: it is thick for a leader and dashed for a candidate.
 
-The state comes from the *trace*, which is the run's history in numbered *steps*. Positions are in terminal cells.
+The state comes from the *trace*, which is the run's history in numbered *steps*. Positions are in *cells*: one cell is
+the width of a terminal character.
 """
 
 from __future__ import annotations
@@ -142,7 +143,7 @@ def _place_columns(
 
 
 def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
-    """Return a node's state and term after `step`."""
+    """Return a node's state and term as of the end of `step`."""
     if trace.protocols.has_user_nodes and not is_node(node):
         return NodeAtStep("observer", 0)  # the clients, or a service
     term = int(trace.value(node, "term", step) or 0)

@@ -29,7 +29,7 @@ MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
 
 
 def render_fault_lanes(run: RunView, axis: TimeAxis) -> list[Line]:
-    """Render up to `FAULT_LANES_MAX` lanes. If more are needed, the first only counts the omitted faults."""
+    """Render up to `FAULT_LANES_MAX` lanes. If more are needed, the top lane reads "… N earlier faults"."""
     lanes = _faults_by_lane(run)
     shown = lanes[-FAULT_LANES_MAX:]
     lines = [_render_fault_lane(run, faults, axis) for faults in shown]

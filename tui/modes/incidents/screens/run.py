@@ -73,7 +73,7 @@ class RunScreen(ModeScreen):
         return self.PANES if self._has_differences else self.PANES[:-1]
 
     def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
-        """Repaint, showing the differences pane in place of the run panes unless one of them has the focus."""
+        """Repaint the screen. The differences pane replaces the run panes, unless a run pane has the focus."""
         assert isinstance(view, IncidentView)
         self._ascii = ui.ascii
         if self._has_differences != (view.differences is not None):

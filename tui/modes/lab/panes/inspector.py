@@ -282,7 +282,7 @@ def _format_round_trip(round_trip_us: int | None) -> str:
 
 
 def _mentions_node(line: LogLine, node: str) -> bool:
-    """Return whether another node's log line belongs among the events of node `node`."""
+    """Return whether `line`, which another node logged, is about `node`."""
     if line.subject:
         return line.subject == node
     return node in line.text and re.search(rf"\b{re.escape(node)}\b", line.text) is not None

@@ -20,7 +20,8 @@ from tui.widgets.narration import wrap_narration
 class Narration(NamedTuple):
     """A fact about the run, and a suggestion of what to do next.
 
-    `is_command` is true if the suggestion is to send a command to the lab. A read-only client is not shown it.
+    `is_command` is true if the suggestion is to send a command to the cluster. Such a suggestion is hidden from users
+    with read-only access.
     """
 
     text: str
