@@ -20,9 +20,9 @@ FILE = Path(__file__).with_name("seed.toml")
 
 
 class IncidentSummary(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The catalog data of one incident, implemented or not. For a built-in incident, it is a table of `seed.toml`.
+    """The catalog data of one incident, implemented or not. For a built-in incident, it is read from `seed.toml`.
 
-    `family` and `mechanism` are as in `ScenarioInfo`.
+    `family` and `mechanism` are as in `ScenarioInfo`. The file uses the keys `n` for `number` and `seed` for `report`.
     """
 
     number: int = msgspec.field(name="n")
@@ -38,7 +38,7 @@ class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @cache
 def load_incident_summaries() -> tuple[IncidentSummary, ...]:
-    """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
+    """Return the summaries in `seed.toml`, ordered by number. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _ReportsFile).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:

@@ -3,7 +3,7 @@
 For example, 40 heartbeats between two elections become one row that shows only their count. Only rows that are marked
 as collapsible are folded. They are of two kinds:
 - *Foreground* rows, such as Raft heartbeats, are drawn individually if there are too few for a fold.
-- *Background* rows, such as gossip, are never drawn individually. They wait for the next fold.
+- *Background* rows, such as gossip, are never drawn individually. They are included in the next fold.
 """
 
 from __future__ import annotations
@@ -68,8 +68,8 @@ class FoldBuilder:
     def _flush(self, *, may_fold_background_only: bool) -> None:
         """Output the pending rows as one fold or, if there are too few, output only the foreground rows.
 
-        `may_fold_background_only` permits a fold without foreground rows. It is true after a quiet period, and at the
-        end of the diagram.
+        `may_fold_background_only` permits a fold without foreground rows. It is true at the end of the diagram, and
+        when two non-collapsible rows are more than `ROW_SPAN_MAX_US` apart.
         """
         pending = self._pending
         is_all_background = bool(pending.rows) and not pending.foreground_rows

@@ -1,4 +1,7 @@
-"""`StepTimes`: the time of each step of a lab's trace, in bounded memory."""
+"""`StepTimes`: the time of each step in the debugger's trace of a running cluster.
+
+A *step* is one numbered event of the trace. The times of old steps can be discarded to keep memory bounded.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class StepTimes:
         return self._columns[0][-1]
 
     def add_step(self, at_us: Micros) -> tuple[int, Micros]:
-        """Add a step, and return its number and its time, which is raised to that of the previous step if necessary."""
+        """Add a step, and return its number and time. The time is the later of `at_us` and the last step's time."""
         steps, times = self._columns
         times.append(max(times[-1], at_us))
         steps.append(steps[-1] + 1)
@@ -33,7 +36,10 @@ class StepTimes:
         return times[bisect_left(steps, step)]
 
     def step_at(self, at_us: Micros) -> int | None:
-        """Return the last step that may be at or before a time, or None if the trace ends earlier."""
+        """Return the last step at or before `at_us`, or None if the trace ends earlier.
+
+        If `at_us` falls among discarded steps, whose times are unknown, return the last of those steps.
+        """
         steps, times = self._columns
         if times[-1] < at_us:
             return None

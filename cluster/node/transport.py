@@ -110,7 +110,10 @@ class Transport:
             dial.cancel()
 
     def send_peer(self, to: NodeId, message: Any, now_us: Micros) -> None:
-        """Queue a message for `flush`, subject to the active faults. `now_us` is lab time."""
+        """Queue a message for `flush`, subject to the active faults.
+
+        `now_us` is lab time, a clock that stops while the user has frozen the cluster.
+        """
         if self._last_encoded is None or self._last_encoded[0] is not message:
             self._last_encoded = message, self.codec.encode(message)
         self.sent += 1

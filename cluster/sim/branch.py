@@ -27,7 +27,7 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 
 RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
-_STEPS_PER_SEARCH_CHECK = 1_000  # steps to simulate between two checks of a search condition
+_STEPS_PER_SEARCH_CHECK = 1_000  # steps to simulate at a time while searching, for example for a message
 
 
 class Branch:

@@ -9,7 +9,7 @@ ones. The differences from the current rules, in `script_run`, are:
 - `heal` cannot stop an `every` command.
 - `expect writes`, which checks that writes succeed, ignores the script's own `put` commands.
 - If an expectation is still undecided at its deadline, `expect … for` is met and `expect … within` is missed.
-- An `expect` inside an `every` receives the cluster's events only if the script also has an `expect` outside one.
+- An `expect` inside an `every` receives the cluster's events only if the script also has a top-level `expect`.
 """
 
 from __future__ import annotations

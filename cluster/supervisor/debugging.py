@@ -16,7 +16,7 @@ from cluster.telemetry.control import BreakpointReached, ResumeNodes, SetBreakpo
 
 
 def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: SetBreakpoints | ResumeNodes) -> None:
-    """Set breakpoints or continue, as an attached debugger requests."""
+    """Carry out a debugger's request to set breakpoints or to resume the nodes."""
     if isinstance(request, SetBreakpoints):
         nodes.set_breakpoints(request.patterns)
     else:

@@ -62,7 +62,7 @@ class ManagedProcess:
     is_ready: bool = False  # the node has reported that it is serving
     log_path: Path = Path()  # shared by all epochs
     # Whether the fleet has sent a SIGSTOP or SIGCONT whose effect has not been reported yet. If a process stops or
-    # continues while its flag is false, the signal came from outside the lab.
+    # continues while the matching flag is false, the signal came from outside the lab.
     is_stop_pending: bool = False
     is_continue_pending: bool = False
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from cluster.telemetry.events import Event
 
-# By the event's tag. Any other event is exported under its class name.
+# Maps an event class's msgspec tag to its exported name. An event that is not listed is exported under its class name.
 _EXPORTED_NAMES: Final = {
     "acked": "AckedCounted",
     "complaint": "NodeComplaint",

@@ -1,7 +1,8 @@
 """Computes when a node was really paused, down or unreachable, as opposed to when its peers suspected it.
 
-The view keeps a bounded history of process changes and partitions. `peer_outages` turns it into periods for one pair of
-nodes, so that a chart can show why one of them (the observer) received no heartbeats from the other (the peer).
+`ClusterView`, the cluster state that the dashboard displays, keeps a bounded history of process changes and partitions.
+`peer_outages` turns that history into periods for one pair of nodes. A chart can then show why one node (the observer)
+received no heartbeats from the other (the peer).
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from cluster.telemetry.view import PARTITIONS_MAX, PROCESS_CHANGES_MAX, ClusterV
 
 
 class Outage(msgspec.Struct, frozen=True):
-    """A period in machine time. `kind` is "paused", "down" or "partitioned". `ended_us` is 0 while it lasts."""
+    """A period in which a node was "paused", "down" or "partitioned" (`kind`).
+
+    Times are on the host's monotonic clock. `ended_us` is 0 until the outage ends.
+    """
 
     kind: str
     began_us: Micros

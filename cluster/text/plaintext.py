@@ -36,8 +36,8 @@ _ZERO_BYTE_PATTERNS = (
     (b"\0x\0x", "utf-16-be"),
     (b"x\0x\0", "utf-16-le"),
 )
-# Signs of mixed encodings. The first pattern finds a UTF-16 line ending in UTF-8 text. The second finds a run of ASCII
-# bytes that is too long to occur in UTF-16 text.
+# Signs of mixed encodings. The first pattern finds a UTF-16 newline within UTF-8 text. The second finds a sequence of
+# ASCII bytes that is too long to occur in UTF-16 text.
 _UTF16_IN_UTF8 = re.compile(rb"[\t\r -~]\0\n\0")
 _UTF8_IN_UTF16 = re.compile(rb"[\t\n\r -~]{40}")
 _ARCHIVE_SIGNATURES = (

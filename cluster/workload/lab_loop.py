@@ -1,4 +1,7 @@
-"""An asyncio event loop that runs on lab time, so every sleep and timeout follows freezes and slow motion."""
+"""An asyncio event loop whose sleeps and timeouts run on lab time.
+
+*Lab time* is the local cluster's clock. It stops while the user freezes the cluster, and runs slower in slow motion.
+"""
 
 from __future__ import annotations
 

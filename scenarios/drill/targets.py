@@ -9,7 +9,8 @@ import msgspec
 
 from scenarios.drill.log import DrillLog
 
-# The targets at difficulty level 2 and time scale 1. An incident's own ack or recovery target applies if it is longer.
+# The base targets, which `target_times` multiplies by a factor (1 at difficulty level 2 and normal speed). If an
+# incident sets a longer ack or recovery target, that target replaces `ACK_TARGET_S` or `INVESTIGATION_TARGET_S`.
 ACK_TARGET_S = 30.0
 SEVERITY_TARGET_S = 120.0
 UPDATE_INTERVAL_TARGET_S = 180.0
@@ -34,7 +35,7 @@ class Targets(msgspec.Struct, frozen=True):
 
 
 def target_times(log: DrillLog) -> Targets:
-    """Return the targets of a drill, adjusted for its difficulty level and time scale."""
+    """Return the targets of a drill, adjusted for its difficulty level and for the speed at which it ran."""
     multiplier = log.target_multiplier
     return Targets(
         ack_s=max(ACK_TARGET_S, log.rubric.ack_target_s) * multiplier,

@@ -1,6 +1,6 @@
 """The participants of a team drill, and the actions that each role may perform.
 
-A solo drill has an empty team, and its actions have no actor.
+A solo drill has an empty team, and its actions are not attributed to a participant.
 
 Invariants:
 - Names are printable, at most `NAME_CHARS_MAX` characters long, and unique within a team whatever their case.
@@ -48,7 +48,7 @@ _RESPONDER_VERBS: Final = frozenset(
         Verb.RESTART,
     }
 )
-# `status` changes nothing. An instructor's own commands are in `scenarios.drill.instructor`.
+# Every role may use `status`, which is read-only. The instructor-only commands are in `scenarios.drill.instructor`.
 ALLOWED_VERBS: Final[Mapping[Role, frozenset[Verb]]] = {
     Role.COMMANDER: _RESPONDER_VERBS | {Verb.SEVERITY, Verb.UPDATE, Verb.RESOLVE},
     Role.RESPONDER: _RESPONDER_VERBS,

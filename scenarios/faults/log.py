@@ -1,7 +1,7 @@
 """Writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
-Each fault (`FaultStep`) acts on *targets*, which are processes or proxies. The log has a line for each phase that a
-fault reaches:
+A *step* (`FaultStep`) is one fault of the run. It acts on *targets*, which are processes or proxies. The log has a line
+for each phase that a fault reaches:
 
 - "chosen": the user approved it, in a run that prompts before each fault.
 - "landed": all targets have confirmed that it is in effect. A fault that never took effect has no such line.
@@ -110,7 +110,10 @@ class FaultLog:
 
 
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
-    """Return the fault log sorted by step, without run-specific fields, and with durations divided by `scale`."""
+    """Return the fault log sorted by step, without the fields that vary between runs.
+
+    `scale` is the factor by which the run stretched its durations. The returned durations are divided by it.
+    """
     lines = [
         {field: value for field, value in line.data.items() if field not in _FIELDS_VARYING_BETWEEN_RUNS}
         for line in records.fault_log()

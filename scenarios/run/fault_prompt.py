@@ -1,4 +1,4 @@
-"""Asks the user about each planned fault of a manual run (`RunOptions.is_manual`).
+"""Asks the user before each planned fault of an incident run, if `RunOptions.is_manual` is set.
 
 For example, just before the run would pause the worker w1, it freezes and asks whether to inject this fault. Any of
 these answers continues the run:
@@ -25,7 +25,7 @@ _NON_ANSWER_VERBS = ("set", "type", "heal", "resume")
 
 class _DueFault(NamedTuple):
     step: FaultStep
-    waiting_process: str  # the process that has stopped at the fault's failpoint, or ""
+    waiting_process: str  # the process that has stopped at the point in its code that triggers the fault, or ""
 
 
 class _RollingFault(NamedTuple):
@@ -46,7 +46,7 @@ class _Decision(NamedTuple):
 
 
 class FaultPrompt:
-    """Opens a question when faults are due, and applies the answer to the timeline.
+    """Opens a question when faults are due, and applies the answer to `timeline`, the run's fault scheduler.
 
     Args:
         execute: Executes a command line, and returns the response text.
@@ -82,7 +82,7 @@ class FaultPrompt:
     def ask(self, steps: tuple[FaultStep, ...], waiting_process: str = "") -> None:
         """Open a question about faults that are due, or add them to the open one.
 
-        `waiting_process` is the process that has reached their failpoint and stops itself there, if any.
+        `waiting_process` is the process, if any, that stops itself at the point in its code that triggers these faults.
         """
         is_new_question = not self._due
         earlier = self._decisions.get(_RollingFault.from_step(steps[0]))

@@ -25,10 +25,11 @@ class MatrixSpec(SpecTable, frozen=True):
     """The layout of the result table.
 
     Attributes:
-        rows: The setting whose values label the rows; `columns` is the one for the columns.
+        rows: The setting whose values label the rows.
+        columns: The setting whose values label the columns.
         caption: The text above the table (TOML key "says").
         metrics: The run metrics to show in each cell (TOML key "figures").
-        starred: The cells to mark with a star, as row -> columns.
+        starred: The cells to mark with a star. `{ ONE = ["ALL"] }` marks the cell in row ONE and column ALL.
         footnote: The explanation of the star (TOML key "star").
     """
 

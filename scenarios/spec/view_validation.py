@@ -1,4 +1,8 @@
-"""Validates the `[view]` and `[window]` tables of an incident spec (`scenarios.spec.view`)."""
+"""Validates the `[view]` and `[window]` tables of an incident spec (`scenarios.spec.view`).
+
+`[view]` defines how the dashboard displays a run. `[window]` defines the period in which a process is vulnerable to a
+fault, such as while it holds a lock.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from scenarios.spec.sources import COMPARISON, find_source, source_errors
 from scenarios.spec.view import Column, Curve, View, VulnerableWindow
 from scenarios.spec.view_matching import parse_show, selectors_of
 
+# The valid values of a column's `show` key, such as "count", "sum amount" or a field name.
 _SHOW_VALUE = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
 
 

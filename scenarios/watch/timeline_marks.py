@@ -16,14 +16,17 @@ from scenarios.watch.run_view import TIMELINE_SLOT_NS, TIMELINE_SLOTS_MAX, Recor
 
 
 class TimelineMarks:
-    """A mutable copy of a snapshot's timeline, to which the marks of one batch of records are added."""
+    """A mutable copy of the timeline of an immutable `RunView`. It collects the marks for newly read records."""
 
     def __init__(self, run: RunView) -> None:
         self.slots = dict(run.timeline_slots)
         self.previous_values = dict(run.previous_values)
 
     def observe(self, source: ValueSource, definition: Column | ColumnStage, row_name: str, record: Record) -> bool:
-        """Remember the value that `record` wrote to a cell, and return whether the write is an event to mark."""
+        """Return whether `record` should get a mark, and remember its value in order to detect repeats.
+
+        The record updates the dashboard's table, in the row `row_name` and the column that `definition` describes.
+        """
         value: object
         if isinstance(definition, ColumnStage):
             value = stage_text(definition, record)
@@ -40,7 +43,7 @@ class TimelineMarks:
         return changed
 
     def add(self, key: RecordKey, at_ns: int) -> None:
-        """Add a mark, unless the time slot that contains `at_ns` already has one for `key`."""
+        """Add a mark at `at_ns`. Each kind of record (`key`) gets at most one mark per `TIMELINE_SLOT_NS`."""
         slots = self.slots.get(key, ())
         slot = at_ns // TIMELINE_SLOT_NS
         index = bisect_left(slots, slot)

@@ -189,7 +189,10 @@ async def _capture_debugger(out_dir: Path) -> None:
 
 
 async def _load_or_run_pair(shot: IncidentShot, runs_dir: Path) -> IncidentView:
-    """Load a saved pair of runs, or run a new one. Raise `EnvironmentFailed` unless the verdicts are FAIL and PASS."""
+    """Load saved runs of the incident's broken and fixed variants, or else run both variants.
+
+    Raise `EnvironmentFailed` unless the broken run fails and the fixed run passes.
+    """
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
     incident_runs = IncidentRuns(

@@ -44,8 +44,8 @@ class Server(msgspec.Struct, frozen=True):
     primary: str = ""
 
 
-# No key may expire while the run is frozen, but the server's clock cannot be stopped. These scripts therefore remove
-# all TTLs before a freeze, and restore them afterwards.
+# The user can freeze a run, which stops time for its processes. No key may expire during a freeze, but the server's
+# clock cannot be stopped. These scripts therefore remove all TTLs before a freeze, and restore them afterwards.
 _REMOVE_TTLS_SCRIPT = """
 local ttls = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do
@@ -67,7 +67,7 @@ class ValkeyGroup(Group):
         self.urls = tuple(server.url for server in servers.values())
 
     def build_launch(self, name: str, peer_urls: tuple[str, ...] = ()) -> Launch:
-        """Return a server's launch parameters. A replica connects to `peer_urls[0]` if it is given."""
+        """Return a server's launch parameters. A replica replicates through the proxy `peer_urls[0]` if given."""
         server = self._servers[name]
         if server.primary and peer_urls:
             server = msgspec.structs.replace(server, primary=peer_urls[0])

@@ -1,7 +1,9 @@
 """The Raft-specific data in the debugger's `why` and `show` output: messages, effects of inputs, and node states.
 
 A `Claim` is one line of that output, stored as data. It describes the run just after the step in its `step` field.
-`election_claims` and `entry_claims` have the claims about elections and log entries.
+An *input* is something that a node handles, such as a message or a timer expiry.
+
+The modules `election_claims` and `entry_claims` have the claims about elections and log entries.
 """
 
 from __future__ import annotations
@@ -67,7 +69,7 @@ class RaftEffects(Effects, frozen=True):
 
 
 class NodeStatus(Claim, frozen=True):
-    """The Raft state of `node`. If `process_state` is "down", the last state that it had."""
+    """The Raft state of `node`. If `process_state` is "down", the fields hold the node's last known state."""
 
     node: NodeId
     process_state: str = msgspec.field(name="process")

@@ -1,4 +1,4 @@
-"""Log matching (Raft §5.3): if two logs have an entry with the same index and term, they are identical up to it.
+"""Log matching (Raft §5.3): two logs that have an entry with the same index and term are identical up to that index.
 
 A *term run* is a range of consecutive entries with the same term. The property implies that a term's run starts at the
 same index in every log, and that the entry before the run has the same term in every log. This monitor compares only

@@ -63,7 +63,7 @@ def malformed_value(line: int, description: str, value: Any, expected: str) -> M
 
 
 def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:
-    """Format a value as JSON. A long value keeps its start and its end, where a list has its newest elements."""
+    """Format a value as JSON. Shorten a long value in the middle, because a list's newest elements are at its end."""
     text = json.dumps(value, ensure_ascii=False)
     if len(text) <= chars_max:
         return text

@@ -1,6 +1,7 @@
-"""The verbs that each kind of lab with user-supplied nodes (`faultline own`) accepts.
+"""The verbs (command names) that are available in a lab of user-supplied nodes (`faultline own`).
 
-*Message nodes* exchange JSON messages through faultline. *Servers*, such as etcd, connect to each other over TCP.
+There are two kinds of such nodes, each with its own table of verbs. *Message nodes* exchange JSON messages through
+faultline. *Servers*, such as etcd, connect to each other over TCP.
 """
 
 from __future__ import annotations

@@ -185,7 +185,10 @@ class Keyspace:
         return [item for item in map(previous.__getitem__, sorted(previous)) if item is not None]
 
     def restore(self, base: Sequence[KeyValue], changes: Sequence[KeyValue]) -> None:
-        """Restore the keys and history from `base` and later `changes`. Raise `ProtocolError` if they conflict."""
+        """Restore a snapshot. Raise `ProtocolError` if it is inconsistent.
+
+        `base` is the result of `keys_at_compaction`, and `changes` is the history since that compaction.
+        """
         items = {item.key: item for item in base}
         last_revision = self.history.compacted_revision
         for change in changes:

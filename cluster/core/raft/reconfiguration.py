@@ -101,7 +101,7 @@ def advance_change(state: RaftState, now: Micros) -> None:
 
 
 def _promote_learners(state: RaftState, now: Micros) -> None:
-    """Promote the new nodes that have caught up. Wait until all have, unless the others are unresponsive."""
+    """Promote the new nodes that have caught up. Do nothing while a responsive new node is still catching up."""
     config = state.config
     new = [node for node in config.goal if node not in config.voters]
     caught_up = [node for node in new if _is_caught_up(state, node)]

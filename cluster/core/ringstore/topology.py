@@ -99,7 +99,7 @@ class Topology:
         self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, suspected, self._state.now + REMOVAL_DELAY_US)
 
     def _decide_removal(self, suspected: set[NodeId], due_us: Micros) -> None:
-        """Remove one suspected node, if this node is the first live one in the ring and a majority is live."""
+        """Remove one suspected node if a majority is live. Only the first live node in the ring makes this decision."""
         state = self._state
         ring = state.placement.ring
         suspects = [
@@ -168,7 +168,7 @@ class Topology:
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
-        """Mark `node` as LEFT if all streaming has finished, and this node is the first live one in the ring."""
+        """Mark `node` as LEFT if all streaming has finished. Only the first live node in the ring does this."""
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
@@ -257,5 +257,5 @@ class Topology:
 
 
 def _without_tokens(entry: RingEntry) -> RingEntry:
-    """Drop the tokens and the location, which only the node that the entry describes may publish."""
+    """Drop the tokens (hash ring positions), data centre and rack. A node may publish these only for itself."""
     return RingEntry(entry.epoch, entry.standing)

@@ -1,7 +1,7 @@
 """The txn-list-append and txn-rw-register workloads: transactions of reads and uniquely valued writes.
 
-A transaction is a list of *micro-operations* `[f, key, value]`, such as `[["r", 1, null], ["w", 1, 5]]`. The response
-repeats the list, with the result of each read filled in.
+A transaction is a list of *micro-operations* `[f, key, value]`, such as `[["r", 1, null], ["w", 1, 5]]`. `f` is "r"
+(read), "w" (write) or "append". The response repeats the list, with the result of each read filled in.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class RwRegister(Workload):
         return micro_ops
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        """Yield transactions that together read every key that is still in use."""
+        """Yield transactions that together read every active key. A key is retired after a fixed number of writes."""
         keys = self._keys.active
         length = self._options.max_txn_length
         for start in range(0, len(keys), length):

@@ -30,8 +30,8 @@ SINGLE_LEADER_TIMEOUT_US: Final[Micros] = 20 * SECOND
 class ServerWorkload:
     """The clients of one lab.
 
-    A server is *leader-only* if it accepts requests only while it is the leader. Requests for such a server are sent to
-    a current leader instead.
+    A server is *leader-only* if it accepts requests only while it is the leader. Any request addressed to such a
+    server is therefore routed to a current leader.
 
     Args:
         roles: Tracks which servers claim to be the leader.

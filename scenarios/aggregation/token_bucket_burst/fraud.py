@@ -3,7 +3,8 @@
 Runs as the process `fraud` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
 overloads a fraud service.
 
-This process is the same in both variants; only the broken gateway admits enough traffic to overflow it.
+This process is the same in the incident's broken and fixed variants. Requests come from a rate-limiting gateway, which
+admits enough of them to overflow the queue only in the broken variant.
 
 Invariants:
 - Before responding to a request, the service records in its ledger whether the request was queued or dropped. The

@@ -2,7 +2,8 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-The oracle reads the editors' histories (keystrokes and saves) and the ledger of the document server.
+The oracle decides whether a finished run was correct. It reads the editors' histories (keystrokes and saves) and the
+document server's log file (its *ledger*).
 A keystroke inserts or deletes one word. An editor writes a trace event named "text.heard" for each remote edit that it
 receives. The event's `keys` field counts the keystrokes in that edit. Its `pending` field is nonzero if the editor had
 unacknowledged local edits at the time.

@@ -7,8 +7,8 @@ Invariants:
 - An estimate is never below the true count, because collisions only add to it.
 - An item is hashed once, and each row uses a different part of that digest. Two items that collide in one row are
   therefore unlikely to collide in the others.
-- Cell positions depend only on the item's bytes and the shape, never on Python's salted `hash()`, so they are the same
-  in every process.
+- Cell positions depend only on the item's bytes and the table's dimensions, never on Python's salted `hash()`, so they
+  are the same in every process.
 
 Sources: Cormode and Muthukrishnan, "An Improved Data Stream Summary: The Count-Min Sketch and its Applications" (2005).
 With width w = e/ε, depth d = ln 1/δ and total count N, an estimate exceeds the true count by more than εN with
@@ -54,7 +54,7 @@ class CountMin:
 
     @property
     def error_bound(self) -> float:
-        """The bound εN on an estimate's error. A larger error has a probability of at most e^-depth."""
+        """The error bound (e / width) * total count. A larger error has probability at most e^-depth."""
         return math.e * self.total / self.shape.width
 
     def add(self, item: str) -> int:

@@ -33,7 +33,7 @@ class IncidentView(ModeView, frozen=True):
         overrides: For each variant, the settings that the user changed for its next run.
         manual_variants: The variants whose runs ask the user before each fault.
         session_run_dirs: The directories of the runs that were started in this session.
-        differences: The comparison of the two runs, or None unless they are comparable.
+        differences: The comparison of the two runs, or None if `comparable_outcomes` is None.
         background_view: The view of another incident that is running while this one is selected.
         expected_duration_s: Each variant's expected workload duration, from its last run here or else from the spec.
         stored_runs_loaded: Whether the incident's earlier runs have been read from disk.
@@ -125,7 +125,10 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def comparable_outcomes(self) -> tuple[Outcome, Outcome] | None:
-        """The broken and fixed outcomes, or None unless both runs have finished and can be compared."""
+        """The broken and fixed outcomes, or None unless both runs have finished and can be compared.
+
+        For example, runs with different seeds cannot be compared.
+        """
         broken, fixed = (self.runs[variant].outcome if variant in self.runs else None for variant in VARIANTS)
         if (
             broken is None

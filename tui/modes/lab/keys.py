@@ -16,7 +16,8 @@ HELP_HEADING_BY_GROUP = {
     "repair": "Recover",
     "steer": "Control the lab",
 }
-# The scopes of every lab screen. The "lab-and-timeline" keys need no selected node, so the timeline tab has them too.
+# The scopes of every lab screen. The keys in the scope "lab-and-timeline" need no selected node, so they are also
+# active in the debugger's timeline tab.
 LAB_SCREEN_SCOPES = SHELL_SCOPES | {"lab", "lab-and-timeline"}
 # The failure detector screen has additional keys for its chart.
 DETECTOR_SCREEN_SCOPES = LAB_SCREEN_SCOPES | {"detector"}

@@ -123,7 +123,8 @@ def selected_row(view: DebugView, ui: UiState) -> DiagramRow | None:
 def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
     """Return the turn that represents a row, or None if the row has no turns.
 
-    This is the turn that received the message with the ID `message`, or else the turn with the most important effect.
+    If the row shows the message with the ID `message`, return the turn in which a node handled that message. Otherwise,
+    return the turn with the most important effect.
     """
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]

@@ -1,8 +1,10 @@
 """The comparison pane's excerpts of the final document in a collaborative editing incident.
 
-Each editor process has its own copy of the document, and the copies diverge in the broken run. The pane shows the
-part of each copy around the point of divergence, with one aligned line per distinct text. Characters that the fixed
-run's text lacks are shown in reverse video. Above the excerpts, the pane shows what each user typed.
+The pane compares a run with the bug (the *broken* run) and a run without it (the *fixed* run). Each editor process has
+its own copy of the document, and the copies diverge in the broken run.
+
+The pane shows the part of each copy around the point of divergence, with one aligned line per distinct text. Characters
+that the fixed run's text lacks are shown in reverse video. Above the excerpts, the pane shows what each user typed.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from tui.state import Span
 from tui.widgets.drawing.spans import ELLIPSIS, join_names
 
 COLUMN_GAP = 2
-WORD_LENGTH_MAX = 12  # an excerpt may end inside a longer word
+WORD_LENGTH_MAX = 12  # an excerpt ends between words, unless the last word is longer than this
 CONTEXT_DIVISOR = 4  # about a quarter of a line shows the text before the divergence
 
 

@@ -1,6 +1,7 @@
 """The LINKS pane: the message rate and faults of each link, then the message types.
 
-The links form a matrix if it fits. Otherwise they are listed, those that drop or hold messages first.
+A *link* is one direction of traffic between two endpoints, such as n1 → n2. The pane draws the links as a matrix if
+there is room. Otherwise it lists them, starting with the links on which messages are held back or dropped.
 """
 
 from __future__ import annotations

@@ -30,7 +30,8 @@ _DESCRIPTIONS = {
     "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
     "live": "Servers, client addresses, links, checks, logs and events.",
 }
-# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
+# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities. A narrow footer drops the
+# keys with the largest numbers first.
 _FOOTER_GROUPS = (
     {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 6, "final-check": 2},

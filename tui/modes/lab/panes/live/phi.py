@@ -34,7 +34,7 @@ LABEL_WIDTH = 4
 FULL_MATRIX_NODES_MAX = 16
 NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # screen lines below the matrix: one for the legend, and four about suspected nodes
-# The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
+# The glyph for each level, so that the matrix is readable without colour. Level 8 starts at the suspicion threshold.
 SHADES = ("  ", " ·", "··", "░░", "░░", "▒▒", "▒▒", "▓▓", "██", "██")
 SHADES_ASCII = ("  ", " .", "..", "--", "--", "++", "++", "%%", "##", "##")
 
@@ -63,7 +63,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def phi_level(phi_tenths: int, threshold: float) -> int:
-    """Map φ to a level from 0 to 9, where 8 is the threshold."""
+    """Map φ, given in tenths, to a level from 0 to 9. Level 8 starts at `threshold`, the suspicion threshold."""
     return int(min(LEVEL_COUNT - 1, phi_tenths * 8 / (10 * threshold))) if phi_tenths > 0 else 0
 
 
