@@ -23,6 +23,7 @@ from cluster.commands.model import (
     Thaw,
     TypeInEditor,
 )
+from cluster.commands.verbs import display_command
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
 from scenarios.faults.manual_links import ManualLinkFaults
@@ -98,7 +99,7 @@ class ManualFaults:
         if result:
             return result
         raise UsageError(
-            f"{type(command).__name__.lower()} is not available in an incident run; available commands: "
+            f"{display_command(command.verb)} is not available in an incident run; available commands: "
             f"{SUPPORTED_COMMANDS_TEXT}"
         )
 

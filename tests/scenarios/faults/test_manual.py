@@ -20,6 +20,8 @@ from scenarios.spec.faults import Fault
 
 RUN = incident_dialect(("w1", "w2"), {"fencing": ("off", "on")}, (), ("w1", "w2"))
 
+NOT_AVAILABLE = f"is not available in an incident run; available commands: {SUPPORTED_COMMANDS_TEXT}"
+
 
 class Run:
     """Two fake processes, with the signals sent to them and the kernel's reports."""
@@ -189,11 +191,10 @@ def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
         (["stopped"], "pause w1", "w1 is paused"),
         (["exited"], "crash w1", "w1 is down"),
         ([], "heal 1", "faults in an incident run have no IDs; use 'heal all' or 'heal PROCESS'"),
-        (
-            [],
-            "transfer w1",
-            f"transfer is not available in an incident run; available commands: {SUPPORTED_COMMANDS_TEXT}",
-        ),
+        ([], "transfer w1", f"transfer {NOT_AVAILABLE}"),
+        ([], "pace 0.5", f"pace {NOT_AVAILABLE}"),
+        ([], "pace slower", f"pace {NOT_AVAILABLE}"),
+        ([], "every 2s crash w1", f"every {NOT_AVAILABLE}"),
     ],
 )
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:
