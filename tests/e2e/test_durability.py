@@ -120,9 +120,7 @@ def completed_ops(view: ClusterView) -> int:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(
-    "ends", [pytest.param(2, marks=pytest.mark.exhaustive), pytest.param(20, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("ends", [2, pytest.param(20, marks=pytest.mark.slow)])
 async def test_acked_writes_survive_killing_all_processes(
     labs: Labs, tmp_path: Path, capsys: pytest.CaptureFixture[str], ends: int
 ) -> None:

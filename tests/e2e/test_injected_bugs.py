@@ -68,7 +68,6 @@ def test_same_faults_pass_without_injected_bug(script: str) -> None:
     assert run.report["clean_exit"]
 
 
-@pytest.mark.exhaustive
 def test_ack_before_fsync_loses_acked_writes() -> None:
     run = headless(LOST_DISKS, "ack_before_fsync")
     assert run.code == VIOLATION

@@ -366,7 +366,7 @@ def check_suspicion_answer(pattern, answer, step, facts):
     require_equal([hop.node for hop in hops] + [subject], [observer] + [hop.sender for hop in hops], "the relay path")
     between = [turn for turn in truth.turns_until(observer, started.step - 1) if turn.step > hops[0].step]
     is_last = not any(subject in turn.counted_heartbeats for turn in between)
-    require(is_last or truth.setup.mistakes, "a later heartbeat arrived before the suspicion")
+    require(is_last or truth.setup.injected_bugs, "a later heartbeat arrived before the suspicion")
     named = {claim.fault for claim in answer if isinstance(claim, claims.FaultStarted)}
     active = {fault for _, fault, _ in truth.fault_starts if subject in truth.fault_targets(fault, started.step)}
     require(active <= named, f"the faults {active} affected the subject")
