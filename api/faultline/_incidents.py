@@ -59,10 +59,11 @@ async def run_incident(
 
     Args:
         incident: The name of a built-in incident, or the path of an incident's directory.
+        variant: "broken" uses the settings that reproduce the failure, and "fixed" those that prevent it.
         settings: Overrides of the variant's settings, as for `--set`.
         seed: The workload's seed, by default a random one.
-        scale: The factor for all durations. The default is 1, or more on a busy machine.
-        runs_dir: The directory for the run's records, by default that of `faultline run`.
+        scale: The factor for all durations. By default it is 1, but a busy machine gets a larger factor.
+        runs_dir: The directory for the run's records. The default is the same as for `faultline run`.
 
     Raises:
         UsageError: The incident is unknown, or an option is invalid.

@@ -24,7 +24,10 @@ def received_message_id(trace: RunTrace, turn: Turn) -> int:
 
 
 def take_until_process_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield one node's `turns`, given newest first, up to the one in which its process or its tracing started."""
+    """Yield one node's `turns`, which must be ordered newest first.
+
+    Stop after the turn in which the node's process started, or in which tracing started.
+    """
     for turn in turns:
         yield turn
         if turn.input_kind in (START, TRACE_STARTED):

@@ -115,7 +115,11 @@ class BurstGraph:
         return True
 
     def _with_burst_bits(self, config: Configuration) -> Configuration | None:
-        """Convert a start configuration to this graph's bits. Return None if it linearized an operation that failed."""
+        """Convert a start configuration to this graph's bits.
+
+        Return None if the configuration is impossible: it assumes that a write or CAS took effect, but that operation
+        fails during the burst.
+        """
         value, linearized, backdatable = config
         if any(op.f != "read" and linearized & op.bit for op in self._excluded_pending):
             return None
@@ -128,7 +132,7 @@ class BurstGraph:
         )
 
     def _eligibility_limit(self, linearized: int) -> int:
-        """Return the index in `records` before which an operation must have been invoked to be eligible."""
+        """Return a cutoff index in `records`. Only operations invoked before the cutoff are eligible."""
         # This is the first successful completion whose operation is not linearized yet.
         return next((returned_at for returned_at, bit in self._required_completions if not linearized & bit), NEVER)
 

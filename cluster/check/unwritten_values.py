@@ -16,12 +16,16 @@ from cluster.check.append_content import OBSERVED_CHARS_MAX, to_content
 from cluster.check.models import Value, has_append, observed_value
 from cluster.check.operations import Operation, Position
 
-# Converts a value to the text that is compared. For a key with appends, it removes the enclosing quotes or brackets.
+# Converts a value to text for comparison. If the key has appends, the value's enclosing quotes or brackets are removed,
+# so that appended values can be concatenated.
 ToText = Callable[[Value], str]
 
 
 class _WrittenValues:
-    """An index of the values that were written or appended to one key, with the position of each invocation."""
+    """An index of the values that were written or appended to one key.
+
+    For each value, it stores the position in the history at which the write or append was invoked.
+    """
 
     def __init__(self, operations: Sequence[Operation], initial_values: Sequence[Value], to_text: ToText) -> None:
         self._first_write_at: dict[str, int] = dict.fromkeys(map(to_text, initial_values), -1)
@@ -95,5 +99,5 @@ def find_observer_of_unwritten_value(
 
 
 def _to_plain_text(value: Value) -> str:
-    """Return a value unchanged, or "" if the key is absent."""
+    """Return the value unchanged, except that None (the key does not exist) becomes ""."""
     return value or ""

@@ -1,4 +1,4 @@
-"""The clock that all processes of a lab share. It stops while the lab is frozen, and runs slower in slow motion.
+"""The clock that all processes of a lab (a local cluster) share. The user can freeze it or slow it down.
 
 For example, an election timeout with 100 ms left still has 100 ms left after a one-minute freeze. There are two times:
 - *Machine time* is the machine's monotonic clock, which never stops. Event timestamps use it.

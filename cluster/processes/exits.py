@@ -1,7 +1,7 @@
 """Describes an unexpected process exit: the signal or exit code, and the last lines of the process's log.
 
 Invariants:
-- Only the output of the exited process is quoted, although a restarted process appends to its predecessor's log.
+- A restarted process appends to the same log file. Lines from before the restart are never quoted.
 - If a process was killed from outside, its last log lines are kept but not presented as the cause.
 """
 

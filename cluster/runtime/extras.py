@@ -48,7 +48,7 @@ def missing_packages(extra: str) -> list[str]:
 
 
 def install_command(extra: str, *names: str) -> str:
-    """Return the shell command that installs `names` from an extra, by default all of its missing packages."""
+    """Return the shell command that installs the packages `names`, by default all missing packages of `extra`."""
     known = _requirements(extra)
     wanted = [known.get(name, name) for name in names or missing_packages(extra)]
     found = install_method()

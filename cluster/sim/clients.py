@@ -37,8 +37,8 @@ _NETWORK_LATENCY_US: Micros = 150
 # Each client picks one of these as its percentage of reads. Clients that mostly read are needed to observe stale reads
 # from a deposed leader, because a write to that leader would block the client.
 _READ_PERCENTAGES = (40, 40, 95)
-# A *lease read* is a read that a leader serves without contacting a quorum. If the run allows them, half of a client's
-# reads are lease reads, except that one client in three sends nothing else.
+# A *lease read* is a read that a leader serves without contacting a quorum. If the run allows lease reads, one client
+# in three sends only lease reads. For the other clients, half of the reads are lease reads.
 _LEASE_READ_SHARE = 0.5
 _LEASE_READS_ONLY_CHOICES = (False, False, True)
 # Of all writes, these percentages are puts and compare-and-swaps on hot keys. The remaining writes go to slots.
@@ -49,7 +49,8 @@ _CAS_PERCENT = 25
 _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
 
 
-_AttemptResult = tuple[int, Reply, NodeId]  # the attempt's token, its reply or connection error, and the node
+# The attempt's token (a unique request ID), its reply or connection error, and the node that it was sent to.
+_AttemptResult = tuple[int, Reply, NodeId]
 
 
 class Client:
@@ -126,7 +127,10 @@ class Client:
         self._world.call_later(pause_us, self.start_next_operation, self._workload_version)
 
     def start_next_operation(self, workload_version: int | None = None) -> None:
-        """Choose an operation and send it, unless `set_workload` has been called since this call was scheduled."""
+        """Choose an operation and send it.
+
+        Do nothing if `workload_version` is outdated, which means that `set_workload` ran after this call was scheduled.
+        """
         if self.stopped or not self._is_workload_on or workload_version != self._workload_version:
             return
         self._operation_began_us = self._world.now

@@ -1,11 +1,11 @@
 """Runs a user's script inside a simulation.
 
 A script is a list of timed commands: for example, crash the leader after one second, and then expect a new leader
-within two seconds. As in a live lab, time counts from the first election, and a target such as `leader` is resolved to
+within two seconds. As on real nodes, time counts from the first election, and a target such as `leader` is resolved to
 a node when its line runs.
 
 An `every` line (a *repetition*) runs a command at an interval. It is listed among the active faults and has a fault id,
-so that `heal` can stop it.
+so that the `heal` command, which ends faults, can stop it.
 """
 
 from __future__ import annotations
@@ -195,7 +195,7 @@ class ScriptRun:
         return isinstance(self._lines[execution.index].command, model.Repeat)
 
     def _register_repetition_if_first(self, execution: Execution, roster: Roster) -> None:
-        """List a repetition among the active faults just before its first execution, as a live lab does."""
+        """List a repetition among the active faults just before its first execution, as on real nodes."""
         line = self._lines[execution.index]
         if isinstance(line.command, model.Repeat) and execution.at_us == line.at_us:
             repetition = self._world.fault_injector.register_repetition(line.command, roster, USER_ISSUER)

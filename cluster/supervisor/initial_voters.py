@@ -1,10 +1,10 @@
 """Infers the initial voters from the Raft logs in a data directory of an older release, which did not record them.
 
-A lab needs the voters with which its cluster was first started, because they define the quorum until the first
-membership change. The first of these sources that exists is used:
+A lab (a local cluster) needs the voters with which it was first started, because they define the quorum until the first
+membership change. These sources are tried in order:
 1. The voters in the newest snapshot.
 2. The voters before the earliest membership change in any log.
-3. The nodes from n1 up to the last one that has stored a term.
+3. The nodes from n1 up to the highest-numbered node that has a Raft term on disk.
 
 The inference relies on a new lab's initial voters being its first nodes: n1, n2, and so on.
 

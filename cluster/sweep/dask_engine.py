@@ -55,7 +55,7 @@ def cluster_engine(address: str) -> Engine:
 
 
 class _SubmittedChunk:
-    """A chunk submitted to the scheduler. Unlike the scheduler, `result` gives up when no workers remain."""
+    """A chunk submitted to the scheduler. `result` waits for it, and raises an error if no workers remain."""
 
     def __init__(self, client: Client, chunk: Chunk) -> None:
         self._client = client

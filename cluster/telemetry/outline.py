@@ -1,7 +1,7 @@
-"""The outline of a recording, and a viewer's position in it, as the replay bar shows them.
+"""The data behind the replay progress bar: the outline of a recorded cluster run, and the playback position.
 
 The outline divides the recording into *chapters*. Each is a cause and its consequences, for example "n1 is killed; n2
-wins term 2". The module `chapters` builds it.
+wins term 2". The module `chapters` builds the outline.
 """
 
 from __future__ import annotations

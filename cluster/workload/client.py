@@ -2,8 +2,8 @@
 
 The history uses Jepsen's record kinds: `invoke`, followed by `ok`, `fail` (no effect) or `info` (unknown outcome).
 
-At the supervisor's request, the client also runs an operator's `put` or `get` command, or reads back its acknowledged
-writes to find any that the cluster has lost.
+At the supervisor's request, the client also runs a `put` or `get` command that the user (the *operator*) entered. It
+can also read back its acknowledged writes, to find any that the cluster has lost.
 
 Invariants:
 - Operations are scheduled at a fixed rate. If the cluster is slow, those that cannot start on time are skipped.

@@ -1,4 +1,4 @@
-"""Paces a client's operations at a steady rate, however long each takes. A rate of 0 waits until the rate changes."""
+"""Paces a client's operations at a steady rate, however long each takes. A rate of 0 pauses the client."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Finds the root cause that the argument of a `diagnose` command refers to.
+"""Finds the root cause that a trainee picks from a multiple-choice list with the drill command `diagnose ARGUMENT`.
 
-A script may have been written for an earlier version of faultline, so it can also use that version's ids and texts.
+The command can also come from a script that was written for an earlier version of faultline. A script may therefore use
+the ids and texts of the root causes that earlier versions offered (`former_choices`).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from scenarios.drill.choices import Choice
 def select_choice(
     argument: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool
 ) -> Choice:
-    """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
+    """Select a root cause by its letter in the list, its id, or a phrase that only one root cause contains.
 
     Set `scripted` if the command comes from a script. Raise `UsageError` unless exactly one root cause matches.
     """

@@ -29,7 +29,7 @@ class Level(msgspec.Struct, frozen=True):
         batch_interval_s: The interval between batch starts.
         max_batches: The default maximum number of batches.
         choice_count: The number of candidate root causes.
-        target_multiplier: The multiplier for the spec's target times.
+        target_multiplier: Scales the spec's target times, within which the trainee should acknowledge and mitigate.
         max_decoys: The maximum number of decoys.
     """
 
@@ -61,7 +61,7 @@ class Plan(msgspec.Struct, frozen=True):
         root_cause, root_cause_id: The text and the id of the true root cause.
         former_choices: The root causes that older faultline versions offered for this seed. They are not displayed, but
             keep the drill scripts of those versions working.
-        trigger_release_ids: The ids of the triggers; empty if an injected fault causes it.
+        trigger_release_ids: The ids of the triggers; empty if an injected fault causes the incident.
     """
 
     slug: str
@@ -112,9 +112,9 @@ def plan_incident_drill(
     Args:
         others: Other incidents. Their root causes serve as wrong choices if `spec` has too few of its own.
         batches: The maximum number of batches; 0 uses the level's default.
-        harmless: The changes that may serve as decoys.
-        helpful: The changes that were measured to reduce the impact. They identify the triggers: a release counts as
-            one if rolling it back helps.
+        harmless: The setting changes that may serve as decoys.
+        helpful: The setting changes that were measured to reduce the impact. A release is a trigger if rolling it back
+            is one of these changes.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)

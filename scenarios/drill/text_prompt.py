@@ -1,7 +1,7 @@
 """The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session.
 
-A query, such as `metrics` or `find`, only displays information. An action, such as `pin`, is recorded in the drill's
-log. A batch is one run of the service's workload.
+A query, such as `metrics` or `find`, only displays information. An action, such as acknowledging the alert, is
+recorded in the drill's log. A batch is one run of the service's workload.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class TextPrompt:
         return list(map(escape_line, output))
 
     def _perform(self, line: str) -> list[str]:
-        """Perform an action. The session announces it, so the output is at most a suggestion for the next step."""
+        """Perform an action, and return a suggested next step, if any. The session reports the action itself."""
         session = self._session
         action = parse_action(line, self._spec, self._plan.choices)
         recorded_count = len(session.actions)

@@ -45,7 +45,7 @@ class ManualFaults:
     Args:
         app_processes: The spec's application processes, whose clocks can be skewed.
         send_message: Sends a control message to a process.
-        change_setting: Changes a live setting, given its name and value.
+        change_setting: Changes a setting while the incident runs, given its name and new value.
     """
 
     def __init__(

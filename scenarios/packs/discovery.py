@@ -12,7 +12,7 @@ SPEC_FILE = "incident.toml"
 
 
 def looks_like_path(text: str) -> bool:
-    """Return whether a command-line word that is not a known slug should be treated as a path."""
+    """Return whether to treat a command-line argument as a path, given that no known incident has that name."""
     return (
         "/" in text or text in (".", "..") or text.endswith(".toml") or (bool(text) and os.path.isdir(text))
     ) and "\0" not in text

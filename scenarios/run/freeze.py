@@ -25,7 +25,7 @@ FREEZE_TIMEOUT_S = 600.0
 
 
 class RunFreezer:
-    """Freezes and unfreezes a run, either on the user's request or while a question waits for the user's answer.
+    """Freezes and unfreezes a run, on the user's request or for a *question*: a prompt such as which fault to inject.
 
     Args:
         clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen.
@@ -113,7 +113,7 @@ class RunFreezer:
             self._freeze()
 
     async def _unfreeze(self, before_processes_resume: Callable[[], None] = lambda: None) -> None:
-        """Restart the servers' expiry, the clock and the processes, in that order."""
+        """Resume the expiry of the servers' leases and TTLs, then restart the clock, then resume the processes."""
         await self._processes.wait_until_frozen()
         if self._frozen_since_ns:
             await self._expiry_suspended.wait()

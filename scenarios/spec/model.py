@@ -4,8 +4,9 @@ A spec describes how to reproduce one failure: the processes to start, the fault
 the difference. For example, the setting `fencing` may be "off" in the incident's broken variant, which fails, and "on"
 in its fixed variant, which does not. The two variants differ only in their settings.
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `live`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+Spec authors use an attribute's name as its TOML key, unless the docstring gives another key, as in "is_live (key
+`live`)". If a field's `name=` differs from that key, it is an older spelling that is still accepted (see
+`scenarios.spec.aliases`).
 """
 
 from __future__ import annotations
@@ -42,8 +43,8 @@ class ScenarioInfo(SpecTable, frozen=True):
         duration_s: The time limit; the run ends then even if its clients have not finished.
         must_run_alone (key `run_alone`): Whether the incident is too timing-sensitive to run concurrently with another
             run.
-        original_time_scale (key `exact_scale`): How much slower the original failure was: 30 if its 30 s lease lasts 1
-            s in a run.
+        original_time_scale (key `exact_scale`): How many times slower the original failure was than a run. For example,
+            it is 30 if a run shortens a 30 s lease to 1 s.
         typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
         core_share: The fraction of a CPU core that each process needs. If the machine has less, the run is slowed down.
     """
@@ -94,8 +95,8 @@ class SettingSpec(SpecTable, frozen=True):
         live_caveat: The damage that remains after a live change to the fixed value, such as "old locks never expire".
         patterns: The design flaws in `OriginalReport.patterns` that the broken value reproduces.
         fixes: The fixes in `OriginalReport.fixes` that the fixed value implements.
-        configures_failure: Whether it controls the injected failure, such as the length of a pause, and not the
-            service. An on-call drill does not offer such a setting.
+        configures_failure: True if the setting controls the injected failure (such as the length of a pause) rather
+            than the service. An on-call drill does not offer such a setting.
         unsupported: Known but unsupported values, each with the reason.
         renamed_values (key `formerly`): Maps the old name of a value, which is still accepted, to its current name.
     """
@@ -159,6 +160,7 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     An array's key is singular: `[[process]]`, `[[setting]]`, `[[fault]]` and so on.
 
     Attributes:
+        backends (key `backend`): The `[backend.NAME]` tables, by name.
         matrix: The two settings whose values `faultline matrix` combines.
         view: The incident's own dashboard pane.
         window: The period in which a fault causes violations.

@@ -5,7 +5,8 @@ The headline number is the impact shown in large digits, such as the number of c
 is shown (see `scenarios.spec.demo`).
 
 Invariants:
-- The number and the caption depend on the run's records and verdict, never on which variant is running.
+- The number and the caption depend on the run's records and verdict, never on whether the broken or the fixed variant
+  of the incident is running.
 - A caption stays long enough to be read, and later captions wait. When the run ends, the last triggered caption is
   shown at once.
 """

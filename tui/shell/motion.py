@@ -6,7 +6,8 @@ a cell for each pair of nodes) gets a new view only twice a second.
 
 Invariants:
 - A throttled update is delayed, never dropped. `has_delayed_update` signals that another frame is needed.
-- An *urgent* change is never delayed. It affects what keys do: a node joins or leaves, or the lab freezes or stops.
+- An *urgent* change is never delayed, because it affects what key presses do. A change is urgent if a node joins or
+  leaves, or if the cluster freezes or stops.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ class PaneThrottle:
         return MATRICES_PERIOD_S if many else 0.0
 
     def needs_immediate_update(self, previous: View, view: View) -> bool:
-        """Return whether to skip the wait: after an urgent change and, in this throttle, after a new log line."""
+        """Return whether `view` has an urgent change or a new log line, and so must be shown without delay."""
         log_changed = (
             isinstance(previous, ClusterView) and isinstance(view, ClusterView) and previous.log is not view.log
         )
@@ -75,7 +76,7 @@ class ReducedMotionThrottle(PaneThrottle):
         return REDUCED_MOTION_CHART_PERIOD_S if pane in self._modes.animated_panes else REDUCED_MOTION_PERIOD_S
 
     def needs_immediate_update(self, previous: View, view: View) -> bool:
-        """Return whether there is an urgent change."""
+        """Return whether `view` has an urgent change. A new log line is not enough."""
         return _urgent_parts(previous) != _urgent_parts(view)
 
 

@@ -1,4 +1,4 @@
-"""The confirmation dialog that is shown when quitting would stop a lab or a run.
+"""The confirmation dialog that is shown when quitting would stop a local cluster or an incident run.
 
 Invariant: pressing `q` or `ctrl+c` again always quits.
 """
@@ -18,7 +18,7 @@ from tui.shell.controller import QuitOption
 
 
 class _ButtonSpec(NamedTuple):
-    """A button of the dialog. See `QuitOption`."""
+    """A button of the dialog. A small terminal shows `short_label`. `hint` completes "Press <key> to …"."""
 
     key: str
     label: str

@@ -44,7 +44,10 @@ class GossipLost(Claim, frozen=True):
 
 
 class _Reception(Claim, frozen=True):
-    """A claim about a message that `node` received from `sender`. `message_id` is 0 if its sending is not traced."""
+    """A claim about a message that `node` received from `sender`.
+
+    `message_id` is 0 if the trace does not show the message being sent.
+    """
 
     node: NodeId
     sender: NodeId
@@ -75,7 +78,7 @@ class HeartbeatReceived(_Reception, frozen=True):
 
 
 class HeartbeatComparison(Claim, frozen=True, tag="heartbeat_spread"):
-    """Compares the newest heartbeat of `subject` that `node` has with those that other nodes have.
+    """Shows whether `node` is behind other nodes in receiving the heartbeats of `subject`.
 
     Attributes:
         process_state: The state of the subject's process: "up", "paused" or "down".
@@ -155,7 +158,7 @@ class RumourStarted(Claim, frozen=True):
 
 
 class RumourLearned(Claim, frozen=True):
-    """`node` learned a rumour from `sender`. This describes a single step, as in the sequence diagram."""
+    """`node` learned a rumour from `sender`. Unlike `RumourRelayed`, this describes one step, not part of a path."""
 
     node: NodeId
     sender: NodeId

@@ -1,7 +1,7 @@
 """Answers the debugger's `why commit INDEX`: why a Raft log entry is or is not committed at a node.
 
 The answer says whether the entry is committed, which voters have it on disk, and which messages failed. If the node
-previously held other entries at that index, the answer ends by explaining how it lost them.
+previously held other entries at that index, the answer ends by explaining why those entries were removed.
 
 Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input at some step of the run.
 """
@@ -38,7 +38,7 @@ from cluster.telemetry.turns import Turn
 
 
 def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
-    """Explain why entry `index` is or is not committed at `node` after `step`.
+    """Explain why entry `index` is or is not committed at `node`, as of `step`.
 
     Return an empty list if the node never had an entry at that index.
     """
@@ -159,7 +159,7 @@ def _report_gaps_in_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None,
 
 
 def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
-    """Explain why an entry that a node still holds is not committed there after `step`."""
+    """Explain why an entry that a node still holds is not committed at that node, as of `step`."""
     node = entry.append_turn.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, holds_synced)
     obstacle = _find_commit_obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None

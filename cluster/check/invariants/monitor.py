@@ -2,7 +2,7 @@
 
 Invariants:
 - A monitor reports only what no correct cluster can produce. It never infers a violation from silence or arrival order.
-- A violation is permanent. Lost telemetry makes the status unknown, unless it is already violated.
+- A violation is permanent. If events are lost before any violation is found, the monitor's status becomes unknown.
 - Memory is bounded: the oldest terms and indexes are evicted and no longer checked.
 """
 
@@ -21,7 +21,7 @@ V = TypeVar("V")
 Handler = Callable[[Any], Violation | None]
 
 TERMS_MAX = 1_024  # the newest Raft terms that a monitor remembers
-# A lab limits its node count itself; this limit protects against damaged recordings.
+# A running cluster has its own node limit. This one bounds memory use when a damaged recording is replayed.
 NODES_KEPT_MAX = 1_000
 
 

@@ -10,7 +10,10 @@ from cluster.check.workloads.values import identify
 
 
 def check_echo(operations: Sequence[Operation]) -> Result:
-    """Report `wrong-echo`. A result is the response body, as in Maelstrom, or the bare payload."""
+    """Report a `wrong-echo` anomaly for each successful operation that did not return the payload that it sent.
+
+    An operation's result may be the payload itself, or a Maelstrom response body such as `{"echo": payload}`.
+    """
     log = AnomalyLog()
     for operation in operations:
         if operation.outcome != "ok":

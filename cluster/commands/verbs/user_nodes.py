@@ -1,6 +1,7 @@
 """The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
 
-A lab of built-in nodes never imports this module, so its commands are not part of `model.Command`.
+A *lab* is a local cluster. A lab of built-in nodes never imports this module, so these commands are not part of
+`model.Command`. Each command's `canonical` method formats it as a line that the user could type.
 """
 
 from __future__ import annotations
@@ -332,8 +333,8 @@ USER_NODE_VERBS = (
     ),
 )
 
-# This verb is in no table, because `dup` is also a link fault. The parser selects it if the only argument is a message
-# ID, or if there is no argument.
+# This verb is not in `USER_NODE_VERBS`, because `dup` is also the name of a network fault. The parser selects this verb
+# if the only argument is a message ID, or if there is no argument.
 DUPLICATE_MESSAGE_VERB = _declare_verb(
     "dup",
     "dup [ID]",

@@ -43,7 +43,7 @@ class LeaseClock:
         self._proposed_us: Micros = 0
 
     def read(self, now: Micros, store: TimedStore) -> Micros:
-        """Return the lease time, which is never earlier than the last applied timestamp."""
+        """Return the current lease time. It is never earlier than that of the last applied entry."""
         if self._offset_us is not None and now - self._last_read_us > CLOCK_JUMP_US:
             self._offset_us -= now - self._last_read_us
         self._last_read_us = now

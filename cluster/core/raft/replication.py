@@ -98,8 +98,9 @@ def broadcast(state: RaftState, now: Micros) -> None:
 
 
 def replicate(state: RaftState, now: Micros) -> None:
-    """Send new entries to each follower, as far as flow control allows. If reads need a broadcast, send that instead.
+    """Send new entries to each follower, as far as flow control allows.
 
+    If reads are waiting for a new ReadIndex round, call `broadcast` instead, which also sends the entries.
     Followers that need the same entries share one message object.
     """
     if state.reads.wants_broadcast():

@@ -1,5 +1,6 @@
-"""The coordinator's side of a ring store write: sends it to the replicas and replies once enough have acknowledged.
+"""Coordinates writes in the ring store, a leaderless replicated store modelled on Dynamo and Cassandra.
 
+The coordinator sends a write to the replicas, and replies to the client once enough of them have acknowledged.
 A *hint* is a copy of the write that the coordinator keeps for a replica that missed it (see `hints`).
 
 Invariants:
@@ -29,6 +30,8 @@ class PendingWrite(msgspec.Struct):
 
     Attributes:
         client_request_id: The number that routes the reply to the client.
+        cells: The new value of each written column, with its timestamp.
+        stamp: The write's timestamp.
         required: The acknowledgements that the consistency level requires.
         awaited_replicas: The replicas that have not responded yet.
         acked_by: The replicas that have acknowledged the write, in order.

@@ -1,6 +1,6 @@
 """Finds the process that owns a TCP socket, on Linux only.
 
-sock_diag(7) finds one socket in microseconds, while /proc/net/tcp lists all of them.
+The module uses sock_diag(7), which finds one socket in microseconds. Reading /proc/net/tcp would list every socket.
 """
 
 from __future__ import annotations

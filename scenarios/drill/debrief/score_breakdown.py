@@ -1,6 +1,8 @@
 """Explains a drill's score in words.
 
 The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
+A drill repeats its workload in *batches*. A *target time* is how soon the trainee should acknowledge the alert or
+mitigate the incident.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ class PartExplanation(NamedTuple):
 
 
 def explain_parts(saved: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
-    """Explain each part of the score: why it lost points or, if no deduction is recorded, what the trainee did."""
+    """Explain why each part of the score lost points. For a part without deductions, describe what the trainee did."""
     score = saved.score
     explanations = []
     for part, maximum in score.max_points.items():

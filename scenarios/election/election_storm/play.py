@@ -36,7 +36,7 @@ def _build_operation(writer: str, number: int, rng: random.Random) -> dict[str, 
     return {"writer": writer, "f": "put", "key": key, "value": f"{writer}-{number}"}
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident (the broken variant), and overrides some of them.
 METAMORPHIC = (
     MetamorphicCase(
         name="timeouts above the round-trip time, without CheckQuorum",

@@ -14,7 +14,7 @@ from typing import Any
 PRELOADED_PAGES = 5_800  # pages that were crawled before the run
 NEW_LINKS_PER_HUB = 50
 OLD_LINKS_PER_HUB = 25
-SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawlers see them
+SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawler processes see them
 
 
 def page_url(number: int) -> str:

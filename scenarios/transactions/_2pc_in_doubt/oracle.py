@@ -14,8 +14,8 @@ The oracle compares the banks' ledgers with the customers' requests and response
 - The outcome reported to a customer differs from the ledgers.
 - A balance change matches no request, or is applied twice.
 
-A transfer that starts just before the run ends may not have time to finish, which is not a violation. Such a transfer
-is one that was opened after `cutoff_ns`: the end of the run minus `MAX_IN_DOUBT_MS`.
+A transfer that starts just before the run ends may not have time to finish, which is not a violation. This exemption
+applies to transfers opened after `cutoff_ns`, which is the end of the run minus `MAX_IN_DOUBT_MS`.
 
 The run is conclusive only if it exercised the failure. Above all, enough transfers must have been open at the crash.
 """

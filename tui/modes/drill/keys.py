@@ -48,7 +48,8 @@ ENTER_KEY_LABELS = {
     "service": "Close",
     "pins": "Show in log",
 }
-# Dialog -> the `Action.scope` values that it activates. Any other key closes the dialog and acts on the console.
+# Dialog -> the `Action.scope` values whose keys work while the dialog is open. Any other key closes the dialog and acts
+# on the drill's main screen.
 _DIALOG_SCOPES = {
     "diagnose": {"rows", "diagnosis"},
     "mitigate": {"rows", "mitigation"},

@@ -23,7 +23,10 @@ from tui.modes.incidents.state import BROKEN, VARIANTS
 
 
 def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
-    """Return each variant's typical workload duration at `scale`, where the spec records one."""
+    """Return the typical workload durations of the incident's broken and fixed variants, multiplied by `scale`.
+
+    A variant is omitted if the spec records no duration for it.
+    """
     return {
         variant: duration_s * scale
         for variant, duration_s in zip(VARIANTS, spec.scenario.typical_durations_s, strict=True)

@@ -2,8 +2,8 @@
 
 Every `size` is a terminal size in (columns, rows), and `keys` are pressed before the capture.
 
-The scripts of the runs have the syntax of `faultline live --script`. They refer to Raft voters by role, because the
-leader differs between runs. They refer to other nodes by name.
+The scripts of the runs have the syntax of `faultline live --script`. They refer to Raft voters by role, as in
+`followers.1` (the first follower), because the leader differs between runs. They refer to non-voters by name.
 """
 
 from __future__ import annotations

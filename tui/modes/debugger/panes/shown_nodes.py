@@ -1,10 +1,12 @@
 """Chooses which nodes get a column in the debugger's sequence diagram, and in what order.
 
 A large cluster does not fit on screen, so the diagram can hide the nodes that are not Raft voters. It still shows the
-nodes that take part in the selected row.
+nodes that are involved in the selected row, such as the sender and receiver of a message.
 
 Columns are sorted by node number, or grouped by the *sides* of a network partition: the sets of nodes that can still
 reach each other. For example, the order `n1 n3 n2 n4` shows that n1 and n3 are cut off from n2 and n4.
+
+A `Branch` is the run that is being debugged: the original run, or an alternative that was forked from it.
 """
 
 from __future__ import annotations

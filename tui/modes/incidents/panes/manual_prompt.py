@@ -1,4 +1,4 @@
-"""The two-row prompt that asks the user which fault to inject during a manual run.
+"""The two-row prompt that asks the user which fault to inject during a manual run of an incident.
 
 A manual run freezes before each fault that the incident spec plans. The first row of the prompt says where the run has
 stopped. The second row lists the keys that inject the planned fault, choose another fault or skip it. Each row uses the
@@ -130,7 +130,7 @@ def summarize_manual_faults(run: RunView) -> str:
 
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:
-    """Return the spec's description of the vulnerable window if the window concerns `target`, else ""."""
+    """Return the spec's description of the vulnerable window, or "" if the window does not apply to `target`."""
     window = run.description.window if run.description is not None else None
     if window is not None and window.process == target and view.incident is not None:
         description = view.incident.vulnerable_window

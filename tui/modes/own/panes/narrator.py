@@ -1,4 +1,4 @@
-"""The narrator: the two rows below the panes that state the most important fact about the run, and the next step."""
+"""The narrator: two rows below the panes, with the most important fact about the run and a hint on what to do next."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Adapts the dashboard's text to real servers, mainly by replacing node IDs (n1) with server names (etcd1)."""
+"""Replaces node IDs (n1) with server names (etcd1) in the dashboard, for a cluster of real servers such as etcd."""
 
 from __future__ import annotations
 
