@@ -69,12 +69,12 @@ class Fault:
 
 @dataclass(frozen=True)
 class Endpoint:
-    """Where a server accepts clients. Network faults never affect a test's own connections.
+    """Where a real server, such as etcd, accepts clients. Network faults never affect a test's own connections.
 
     Attributes:
         port: The client port.
-        group: The name of the server's `[server.NAME]` table.
-        ports: All ports of the server, by their names in the server file.
+        group: The NAME of the `[server.NAME]` table that describes the server in the TOML file (`Lab(servers=FILE)`).
+        ports: All ports of the server, by their names in that file.
         proxy_ports: The ports of the fault injection proxies, by the name of the port that each forwards to. The
             servers connect to each other through these proxies.
     """
@@ -94,14 +94,18 @@ class Endpoint:
 class Lab:
     """A cluster of real processes with a client workload and checkers. It runs inside an `async with` block.
 
-    The cluster is the built-in Raft store, unless `program` or `servers` is given. Entering the block waits until the
-    cluster is ready. Leaving it, for any reason, stops every process. A lab can be entered only once.
+    The cluster is the built-in Raft store by default. With `program`, each node runs your own program. With `servers`,
+    the nodes are real servers such as etcd, which a TOML *server file* describes.
+
+    Entering the block waits until the cluster is ready. Leaving it, for any reason, stops every process. A lab can be
+    entered only once.
 
     Args:
-        nodes: The number of nodes, by default 5. A server file sets its own.
+        nodes: The number of nodes, by default 5. With `servers`, the server file sets the number instead.
         program: The command of a node that speaks the Maelstrom protocol, as for `faultline own`.
         servers: The path of a server file.
-        workload: The workload of a program or of servers, such as "broadcast". For servers, "none" runs no clients.
+        workload: The client workload for `program` or `servers`, such as "broadcast". With `servers`, "none" runs no
+            clients.
         rate: The workload's operations per second. With 0, it is off until a `workload` command.
         seed: The seed for all random choices, by default a random one.
         record: The path of a new recording for `faultline replay`.

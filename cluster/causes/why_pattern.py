@@ -28,8 +28,11 @@ from cluster.core.types import NodeId
 def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return an empty list if there is no match.
 
-    The answer lists the match's causes, then the node's current condition if the pattern is only a node name, and then
-    any missing parts of the trace that could hide a newer match.
+    The answer lists, in this order:
+
+    - The causes of the match.
+    - If the pattern is only a node name (`why n1`), what affects that node at `step`, such as active faults.
+    - Any missing parts of the trace that could hide a newer match.
     """
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:

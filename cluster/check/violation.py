@@ -39,7 +39,7 @@ class Violation(msgspec.Struct, frozen=True):
         observations: The lines of `witness` in structured form. Only checks of invariants provide them.
     """
 
-    check_name: str = msgspec.field(name="light")
+    check_name: str = msgspec.field(name="light")  # serialized under its older name, for compatibility
     at_us: Micros
     evidence: str
     witness: tuple[str, ...] = ()

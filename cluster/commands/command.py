@@ -22,7 +22,8 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 class BaseCommand(msgspec.Struct, frozen=True):
     """The base class of all commands. By default, a command affects no node.
 
-    The methods that list affected nodes and links are valid only on the result of `resolved`.
+    The methods that list affected nodes and links are valid only on the result of `resolved`. A `Roster` lists
+    the nodes of the cluster and their current roles.
     """
 
     def canonical(self) -> str:
@@ -31,7 +32,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
 
     @property
     def verb(self) -> str:
-        """The name of the verb in events and files. It can differ from the name in help: `partition` is "cut"."""
+        """The command's first word, as stored in events and files. For example, `partition` is stored as "cut"."""
         return self.canonical().split(" ", 1)[0]
 
     def target_expressions(self) -> tuple[Targets, ...]:
@@ -98,6 +99,6 @@ def duration_suffix(for_us: Micros) -> str:
 
 
 def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
-    """Raise `UsageError` if the command's targets cannot be resolved in a cluster of `nodes` under any leader."""
+    """Raise `UsageError` if a target matches none of `nodes`. To resolve roles, assume that the first node leads."""
     known = tuple(sorted_by_number(nodes))
     command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None))

@@ -22,8 +22,9 @@ WORDS_MAX = 400
 # The patterns for one word in `split`. The first treats each separator (`|`, `>` and `->`) as a word of its own.
 _WORD_OR_SEPARATOR = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
 _PLAIN_WORD = re.compile(r"\S+")
-# The sign of a number, and a number that a unit may follow. `merge_words` uses them to join `± 20 ms`.
+# The sign of a number. `merge_words` uses it to join `±` and `20`.
 _NUMBER_SIGN = re.compile(r"\+|-|±|\+/?-")
+# A number that a unit may follow. `merge_words` uses it to join `20` and `ms`.
 _NUMBER_BEFORE_UNIT = re.compile(r"(?:\+/?-|[+±-])?\s*[0-9.,]*[0-9]\Z")
 # C0 and C1 controls except tab, line and paragraph separators, and lone surrogates (bytes that were not UTF-8).
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
@@ -90,7 +91,8 @@ def split(text: str, *, split_separators: bool = True) -> list[Word]:
 def merge_words(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
     """Merge words that form one argument, such as `n1, n2`, `2 s` or `± 20 ms`.
 
-    If `is_name` returns True for a word, the word is not treated as the unit of a preceding number.
+    `is_name` returns whether a word names a target, such as a node. A target named `s` is not joined to a preceding
+    number as its unit.
     """
     merged: list[Word] = []
     for word in words:

@@ -1,4 +1,4 @@
-"""Combines the ring store, gossip and the failure detector into the state machine of one node.
+"""Combines the ring store (a Cassandra-style database), gossip and the failure detector into one state machine.
 
 The three components never call each other: only this module passes data between them. For example, gossip delivers a
 peer's heartbeats to the failure detector, and the detector's suspicions go to the store. Gossip also carries *ring
@@ -197,7 +197,7 @@ class RingStoreNode:
     def _accepts_ring_entry(self, publisher: NodeId, key: str) -> bool:
         """Return whether to accept the ring entry that the node `publisher` gossips under `key`.
 
-        A node that is not a full member of the ring is not trusted to announce a removal.
+        Only a publisher whose status is `NORMAL` or `LEAVING` is trusted to announce the removal of a node.
         """
         # A rejected entry is accepted later if its publisher rejoins, so all nodes converge on the same ring.
         is_member = self.store.placement.ring[publisher].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)

@@ -1,7 +1,8 @@
-"""Checks and raises the limits on open files and processes.
+"""Checks the limits on open files and processes, and increases them if necessary.
 
-A soft limit that is too low is raised up to the hard limit. If that is not enough, the error names the `ulimit`
-command to run, before anything starts. `describe_limit_error` does the same for a limit that is hit later.
+A soft limit that is too low is increased, at most to the hard limit. If that is not enough, `check_limits` fails before
+any process starts, and its error names the `ulimit` command to run. `describe_limit_error` gives that advice for a
+limit that is hit later.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ THREADS_PER_NODE = 6
 
 
 def check_limits(subject: str, *, files: int, processes: int) -> None:
-    """Raise the soft limits as needed, and raise `EnvironmentFailed` if they are still too low.
+    """Increase the soft limits as needed. Raise `EnvironmentFailed` if they are still too low.
 
     `subject` appears in the error ("a lab of 5 nodes"). `files` is the most that any one process needs.
     """

@@ -18,13 +18,13 @@ from cluster.telemetry.script.leader_request import LeaderCommand, encode_comman
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-SCHEDULE_ISSUER = "seed"
-USER_ISSUER = "script"
+SCHEDULE_ISSUER = "seed"  # the fault schedule, which is normally generated from the random seed
+USER_ISSUER = "script"  # the user, whether through a script or the debugger
 NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or tuning changes"
 
 
 def execute_command(world: World, command: Command, issuer: str = USER_ISSUER) -> None:
-    """Execute any command that takes effect immediately."""
+    """Execute a command now, such as a fault, `heal` or `tune`. `world` is the simulated cluster."""
     roster = world.roster()
     match command.resolved(roster):
         case model.Heal() as heal:

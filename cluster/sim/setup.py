@@ -42,8 +42,10 @@ CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
-# A saved run must replay exactly, so it keeps the revisions under which it was saved (1 if it stores none).
-# Script revision 2 gave scripts the preconditions and retries of a live lab. `script_revision_1.py` has the old rules.
+# A *revision* is a version of the simulator's rules. A saved run must replay exactly, so it keeps using the revisions
+# under which it was saved. A run that was saved without revision numbers uses revision 1.
+# Since script revision 2, script commands have the same preconditions and retries as in a live lab (a cluster of real
+# processes). `script_revision_1.py` has the old rules.
 SCRIPT_REVISION = 2
 # Gossip revision 2 allowed `rumour`, `tune` and `undo` commands in a fault schedule. It also made any run with a
 # `rumour` or `tune` command gossip as often as a live lab does.
@@ -58,7 +60,9 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     Commands come from three independent sources, each stored as lines of text:
     - `schedule`: timed faults, such as "at 1.2 crash leader for 300ms". If None, the seed generates them.
     - `script`: the user's timed commands and expectations. Times count from the first election.
-    - `overrides`: debugger actions tied to one step, such as "before 877 drop m906".
+    - `overrides`: debugger actions tied to one step, such as "before 877 drop m906", where m906 is a message.
+
+    Saved runs store some fields under older keys, which `name=` gives.
 
     Attributes:
         nodes: The number of nodes.
@@ -67,7 +71,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         clients: The number of clients, or 0 to derive it from the seed.
         think_us: A client's typical pause between operations, or 0 to derive it from the seed.
         uniform_environment: Use a fast, uniform network and fast disks instead of random ones.
-        election_us: The range of the election timeout, or None for that of the Raft paper.
+        election_us: The range of the election timeout, or None for the range in the Raft paper.
         tuning: Initial gossip and failure detector settings, from `--set`.
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
             agree on those keys at the end.

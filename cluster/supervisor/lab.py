@@ -1,7 +1,7 @@
 """Assembles one lab (a cluster of real processes), and implements the operations that span its components.
 
 Each component manages one concern, such as the processes, the faults or the workload, and publishes events through the
-`EventHub`. It receives its collaborators in its constructor, and has no reference to the `Lab`.
+`EventHub`. A component receives its collaborators in its constructor, and has no reference to the `Lab`.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Lab:
 
     Attributes:
         launcher_type, workload_type: The classes of two components, which a subclass can replace.
-        keeps_running: Whether the lab outlives the last attached client that may send commands.
+        keeps_running: Whether the lab keeps running after its last client detaches. Read-only clients do not count.
     """
 
     launcher_type: ClassVar[type[ProcessLauncher]] = ProcessLauncher

@@ -35,8 +35,8 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        usable_voter_count: The number of voters that count towards the side's next goal: forming a majority
-            (`NO_QUORUM`), electing a leader (`NO_LEADER`), or otherwise acknowledging a write.
+        usable_voter_count: The number of running voters that are connected to each other. For `NO_LEADER`, a voter
+            also needs a working disk. For `QUORUM` and `NO_WRITES`, it needs a working disk and must reach the leader.
         reason: A short reason for `NO_WRITES`; otherwise "".
     """
 
@@ -129,7 +129,7 @@ def is_running(node: NodeView) -> bool:
 
 @memoize_last
 def current_leader(view: ClusterView) -> NodeState | None:
-    """Return the last state of the highest-term leader that is running or paused."""
+    """Return the last reported state of the highest-term leader that is running or paused."""
     leading = [
         node.state
         for node in view.nodes.values()
@@ -139,7 +139,7 @@ def current_leader(view: ClusterView) -> NodeState | None:
 
 
 def leader_of_side(view: ClusterView, side_index: int) -> NodeState | None:
-    """Return the last state of the highest-term leader on one side, even if another side has a newer leader."""
+    """Return the last reported state of one side's highest-term leader, even if another side has a newer leader."""
     leading = [
         node.state
         for node in view.nodes.values()

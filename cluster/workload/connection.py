@@ -69,7 +69,7 @@ class Connection:
             return _ended_stream(f"cannot connect: {error}")
 
     def close(self) -> None:
-        """Close the connection. Pending requests become unknown."""
+        """Close the connection. Pending requests end with the outcome "unknown"."""
         if self._node_connection is not None:
             self._node_connection.close()
             self._node_connection = None
@@ -173,7 +173,7 @@ class _NodeConnection(asyncio.Protocol):
             reply_future.set_result(message.reply)
 
     def _fail(self, error: ProtocolError) -> None:
-        """Fail a pending handshake with `error`, and end all pending requests and streams as unknown."""
+        """Fail a pending handshake with `error`, and end all pending requests and streams as "unknown"."""
         if not self.accepted.done():
             self.accepted.set_exception(error)
             self.accepted.exception()  # mark it as retrieved, because there may be no waiter left

@@ -1,7 +1,7 @@
 """The entry point of a workload client process, which is forked by the zygote (a preloaded parent process).
 
-The process exits when its supervisor connection closes. Its rate and timeouts use lab time, which stops while the lab
-is frozen.
+The process exits when its connection to the cluster's supervisor closes. Its request rate and timeouts use *lab time*,
+a clock that stops while the user has frozen the cluster.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The interface between a drill session and the service that the trainee operates.
+"""The interface between an on-call drill and the service that the trainee operates during the drill.
 
 A drill consists of batches: periods of the service's workload that are scored separately. `IncidentDriver` runs a
 catalog incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed time per batch.
@@ -42,7 +42,7 @@ class Driver(Protocol):
 
     @property
     def needs_unmitigated_rerun(self) -> bool:
-        """Whether no batch so far was unmitigated, so that an extra batch must run at the end."""
+        """Whether the drill has no unmitigated batch yet. If so, an extra batch must run at the end."""
 
     def start(self) -> AbstractAsyncContextManager[None]:
         """Return a context that keeps the service available for the whole drill."""
@@ -59,7 +59,7 @@ class Driver(Protocol):
     def observe(self, *, is_running: bool = False) -> BatchObservation:
         """Return what the trainee can see of the latest batch.
 
-        If the batch `is_running`, a process that is silent now has a growing `ObservedProcess.longest_gap_s`.
+        With `is_running`, the time since a process's last log line also counts for `ObservedProcess.longest_gap_s`.
         """
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:

@@ -21,9 +21,9 @@ from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservat
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
 # Measured rates and latencies are noisy, so a tolerance is added to their margin. Each tolerance is a pair: a share of
-# the baseline value, and a constant in the signal's unit.
+# the baseline mean, and a constant in the signal's unit. For latency, (1.0, 20.0) adds 100% of the mean plus 20 ms.
 _TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
-_BUSINESS_TOLERANCE = (0.05, 0.0)  # for the incident's own signal, which has no entry in `_TOLERANCES`
+_BUSINESS_TOLERANCE = (0.05, 0.0)  # for any other signal: the business metric that the incident defines
 
 
 class BatchState(StrEnum):

@@ -1,7 +1,7 @@
 """An incident's client for the ring store, faultline's built-in Cassandra-style database.
 
-The ring is the map of keys to the nodes that store them. The client fetches it from a node with a ring request. Each
-key has a row of cells. A cell is one column's value with the timestamp of its write, and the newest timestamp wins.
+The *ring* maps keys to the nodes that store them. The client fetches the ring by sending a *ring request* to a node.
+Each key has a row of *cells*. A cell is one column's value with the timestamp of its write. The newest timestamp wins.
 
 The client chooses the timestamps. An unacknowledged write may have reached any replica, so retry it with the same
 timestamp. A retry with a new timestamp would overwrite what other clients have written since.
@@ -64,7 +64,7 @@ class RingStoreClient:
             values: The new value of each column; None deletes the column.
             level: A consistency level from `cluster.core.ringstore.consistency`.
             stamp: The write timestamp, usually from `next_timestamp`.
-            read_timestamps: For each column, the timestamp of the cell that was read before this write.
+            read_timestamps: In a read-modify-write, the timestamp of the cell that the caller read, by column.
         """
         write = Write(key, dict(values), level, stamp, dict(read_timestamps or {}))
         return await self._client.request(node, write, round(timeout_ms * MS))

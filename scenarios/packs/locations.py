@@ -1,4 +1,4 @@
-"""Formats paths and exceptions for errors in the code of a pack (an incident outside the installation)."""
+"""Formats paths and exceptions for errors in the code of a *pack*: an incident that does not ship with faultline."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.core.errors import FaultlineError
 
 
 def display_path(file: Path) -> str:
-    """Return the path relative to the current directory if it is below it, and otherwise in full."""
+    """Return a relative path if `file` is inside the current directory, and otherwise the full path."""
     try:
         return str(file.relative_to(os.getcwd()))
     except (ValueError, OSError):

@@ -1,7 +1,8 @@
-"""Sets up a planned run's temporary resources, runs its event loop, and releases the resources afterwards.
+"""Executes one run of an incident: sets up its temporary resources, runs its event loop, and releases the resources.
 
 The resources are a working directory, the ports of the servers and proxies, and the zygote, which is the helper process
-that forks all others. While an `Orchestrator` drives the run, a `RunAttachServer` streams its records to clients.
+that forks the run's processes. An `Orchestrator` drives the run. Meanwhile, a `RunAttachServer` streams the run's
+*records* (the logs of what happened) to clients such as the UI.
 """
 
 from __future__ import annotations

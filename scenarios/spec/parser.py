@@ -46,7 +46,8 @@ class SpecCheck(msgspec.Struct, frozen=True):
 
     Attributes:
         spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: The name that the file uses for each key or table, such as `{"toggle": "setting"}`.
+        spellings: Some keys and tables have two accepted names. This maps the internal name to the one in the file,
+            such as `{"toggle": "setting"}`.
         line_numbers: The line of each key, by its path as the file spells it, such as `setting[0].name`.
     """
 
@@ -119,7 +120,7 @@ def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[I
 
 
 def _with_implied_allowed_values(spec: IncidentSpec) -> IncidentSpec:
-    """Give each setting that lists no values its broken and fixed values."""
+    """Default each setting's allowed `values` to two: its `broken` value and its `fixed` value."""
     settings = tuple(
         msgspec.structs.replace(setting, values=setting.values or tuple(dict.fromkeys((setting.broken, setting.fixed))))
         for setting in spec.settings

@@ -1,4 +1,4 @@
-"""Compares the broken and fixed runs of an incident, and reports what the fix changed.
+"""Compares an incident's broken run (with the bug) and fixed run (with the fix), and reports what the fix changed.
 
 Besides its settings and violations, each run has the values that the incident spec defines for display:
 - A *table*, for example with one row per order and a column "charges".
@@ -6,6 +6,8 @@ Besides its settings and violations, each run has the values that the incident s
 
 Each value has a *rating*: bad, neutral or good. An example result: with `fencing` off → on, violations went 10 → 0, and
 the charges of ten orders went 2 (bad) → 1.
+
+In JSON output, some fields keep an older key, which `name=` gives.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from scenarios.watch.table_summary import SummaryRow, summarize_tables
 class FinalTexts(msgspec.Struct, frozen=True):
     """The final texts in a collaborative editing incident, by editor process.
 
-    `typed` holds each user's input, if it was the same in both runs.
+    `typed` holds the text that was typed into each editor. It omits an editor whose input differed between the runs.
     """
 
     typed: dict[str, str]
@@ -46,7 +48,7 @@ class Differences(msgspec.Struct, frozen=True):
         counters: Maps the title of each counter that differs to its change. The first entry is always "violations".
         settings: The settings that differ, as (broken value, fixed value).
         violations_by_rule: The number of violations of each rule, such as "duplicate charge".
-        sufficient_settings: The settings that are known to be a sufficient fix.
+        sufficient_settings: The names of the settings whose changes are known to be enough to fix the incident.
         texts: The editors' texts, if they are not all equal.
         rule_names: The incident spec's display names for the rules.
     """

@@ -21,7 +21,7 @@ from tui.cli import own_options
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
-# The options that a server file cannot use, each with the alternative.
+# The options that apply only to message nodes. Each maps to the advice shown if it is used with a server file.
 _MESSAGE_NODE_OPTIONS = {
     "node_count": "set `count` in the server file",
     "node_names": "set `count` in the server file",

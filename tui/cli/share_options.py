@@ -75,10 +75,10 @@ def reject_share(share: ShareSettings | None, alternatives: str) -> None:
 
 @asynccontextmanager
 async def mirror_modes(share: ShareSettings | None) -> AsyncIterator[list[Mode[Any]]]:
-    """Run the sharing server for the duration of the block, and print its link to standard output.
+    """Run the sharing server for the duration of the block, and print the URL for viewers to standard output.
 
     Yield a list with the dashboard mode (a plug-in) that mirrors the screen to the server. If `share` is None, start no
-    server and yield an empty list. Standard output must be the presenter's terminal.
+    server and yield an empty list. Standard output must be the terminal of the user who is sharing.
     """
     if share is None:
         yield []

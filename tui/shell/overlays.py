@@ -35,8 +35,8 @@ ROWS_MAX = 400  # the most rows of text that an overlay is expected to have
 class Overlay(CompleteFrames, ModalScreen[str]):
     """A scrollable pane over the current screen. Subclasses implement `render_rows`.
 
-    An overlay may show one *item* of a list at a time, such as the details of one node out of several. Its base class
-    `CompleteFrames` keeps it from flickering when it opens.
+    An overlay may show one *item* of a list at a time, such as the details of one node out of several. The base class
+    `CompleteFrames` prevents flicker when the overlay opens.
 
     Attributes:
         LETS_KEYS_THROUGH: Whether a key that the overlay does not use closes it and is forwarded to the screen below.

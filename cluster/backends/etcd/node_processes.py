@@ -1,4 +1,4 @@
-"""Tracks the process of each node in an incident's embedded Raft cluster."""
+"""Tracks the process of each node when an incident runs on faultline's own Raft cluster instead of real etcd."""
 
 from __future__ import annotations
 

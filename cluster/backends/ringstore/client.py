@@ -1,4 +1,6 @@
-"""The ring store client, with URLs of the form `store://:SECRET@127.0.0.1:PORT/PROCESS`.
+"""The client of the ring store, faultline's built-in Cassandra-style database.
+
+Each node has a URL of the form `store://:SECRET@127.0.0.1:PORT/PROCESS`, where PROCESS is the node's name.
 
 Requests are never retried. If no response arrives, the outcome is "unknown" for a write that was sent, and "fail"
 for any other request.
@@ -26,7 +28,7 @@ def format_node_url(process: str, port: int, secret: bytes) -> str:
 
 
 class StoreClient:
-    """A client that connects to each node on first use."""
+    """A client that connects to each node in `urls` on first use. `name` is the name of the client."""
 
     def __init__(self, urls: Iterable[str], name: str) -> None:
         self._name = name

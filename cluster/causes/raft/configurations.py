@@ -45,7 +45,7 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
-    """Return the configuration that applies to `node` after `until_step`.
+    """Return the configuration that applies to `node` as of step `until_step`.
 
     This is the newest one that a leader reported. Leaders of terms that `node` has not reached are ignored.
     """

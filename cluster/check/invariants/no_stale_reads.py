@@ -1,7 +1,9 @@
 """No stale reads: a read never returns a value that was overwritten before the read started.
 
-This is the most commonly violated part of linearizability. A read of V is stale if write V was acknowledged before
-write W was invoked, and W was acknowledged before the read was invoked. Values must be unique, and keys start absent.
+This is the most commonly violated part of linearizability. A read that returns 1 is stale if the history has this
+order: write(1) is acknowledged, write(2) is invoked, write(2) is acknowledged, the read is invoked.
+
+The check assumes that written values are unique, and that no key exists at the start.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-KEYS_MAX = 256  # the newest keys; clients rotate their hot keys
+KEYS_MAX = 256  # only the newest keys are tracked, because clients keep moving on to new keys
 VALUES_MAX = 256  # per key
 PENDING_MAX = 4_096  # the most pending operations that are tracked, across all clients
 

@@ -13,7 +13,10 @@ from cluster.check.workloads.result import Reason
 
 
 class FinalReads(NamedTuple):
-    """The successful final reads in invocation order. `inconclusive_reason` is set if they cannot prove validity."""
+    """The successful final reads in invocation order.
+
+    `inconclusive_reason` is set if these reads are not enough to pass the check, for example because there are none.
+    """
 
     reads: list[Operation]
     inconclusive_reason: Reason | None
@@ -23,8 +26,8 @@ def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) 
     """Select the final reads among `reads`. A final read must begin after the last write was invoked.
 
     If some reads are marked as final (`Operation.is_final`), select each node's last successful marked read. Skip that
-    read if a later marked read on the same node did not succeed, because the node may have converged in between. Reads
-    without a node are grouped by process.
+    read if a later marked read on the same node did not succeed, because the node may have converged in between. If a
+    read names no node, its client process takes the place of the node.
 
     If no read is marked, as in Jepsen's text formats, select only the last successful read. That read must also begin
     after the last write was acknowledged.

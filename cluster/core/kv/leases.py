@@ -1,6 +1,7 @@
 """The key-value store's leases. A lease expires unless a client renews it, and its keys are then deleted.
 
-All times are *lease time*: timestamps that the leader records in the log for expiry.
+All times are *lease time*: timestamps that the Raft leader writes into log entries, so that all replicas expire a
+lease at the same point in the log.
 
 Invariants (`lease_clock` enforces the first two):
 - Replicas expire leases by the timestamps in the log, never by their own clocks.

@@ -2,7 +2,7 @@
 
 Do not reword them. In the simulator, a message's bytes affect its delay on a throttled link and the hash that
 identifies the run. After any change, saved runs would no longer replay identically. The text that users read comes from
-`descriptions`.
+the `descriptions` module.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ VOTE_WIRE_TEXT: Final = {
     VoteRule.RESTART_LEASE: "restarted {ms} ms ago, a leader may still count on me",
     VoteRule.OWN_LEASE: "I lead, a majority answered {ms} ms ago",
 }
-UNKNOWN_LEADER: Final = "a leader"  # replaces the node name in a vote reason that has none
+UNKNOWN_LEADER: Final = "a leader"  # fills `{node}` in a vote reason if the node's name is not known
 STEP_DOWN_WIRE_TEXT: Final = {
     RoleEvent.HIGHER_TERM: "{nodes} is in term {term}",
     RoleEvent.QUORUM_LOST: "no majority answered for {ms} ms",

@@ -12,8 +12,8 @@ Violations:
 - The fraud service drops a payment without checking it.
 - More than 5% of carol's requests are rejected.
 
-Coverage (required for a conclusive run): mallory was idle for a minute, her bucket refilled, and she then sent 6,000
-requests at once.
+A run is conclusive only if mallory was idle for a minute, her bucket refilled, and she then sent 6,000 requests at
+once.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ def _was_bucket_full(records: Records, tokens_per_second: float, now_ns: int) ->
     """Return whether mallory's bucket had refilled by `now_ns`.
 
     The expected token count is the number of tokens added in `IDLE_SECONDS`, capped at the bucket's capacity. The last
-    traced count must be at least 95% of that.
+    logged count must be at least 95% of that.
     """
     samples = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
     return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(

@@ -96,7 +96,10 @@ class Peer:
         return self._transform_cache[key]
 
     def _transform_last_step(self, edit: PeerEdit, version: VersionVector) -> Operation:
-        """Transform the edit to a version one edit short of `version`, and then against that remaining edit."""
+        """Transform `edit` to `version` by way of an earlier version that lacks one other edit, X.
+
+        First transform `edit` to the earlier version, and then transform the result against X.
+        """
         for author, count in enumerate(version):
             before = _adjust_version(version, author, -1)
             if count > edit.base_version[author] and self._is_causally_closed(before):

@@ -1,7 +1,7 @@
 """Writes the note that follows each of the trainee's setting changes in a drill's report.
 
-An example is "needless; when tested alone: no effect". The first half is the score's `Assessment`. The second half is
-the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
+An example is "needless; when tested alone: no effect". "needless" is the `Assessment` that the change received when the
+drill was scored. "no effect" is the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ def look_up_rating(effects: Effects | None, *changes: SettingChange) -> tuple[Ra
 
 
 def was_clean_with(log: DrillLog, change: SettingChange) -> bool:
-    """Return whether a workload run during the incident started with `change` in effect and was clean."""
+    """Return whether any workload run during the incident started with `change` in effect and was *clean*.
+
+    A clean run has no violations and serves enough requests.
+    """
     name, _, value = change.partition("=")
     return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected_batches)
 

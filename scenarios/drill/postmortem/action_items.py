@@ -2,8 +2,9 @@
 
 The items come from two sources:
 
-- The *recommendations* in the incident spec. One that lists setting changes is done if all of them were in effect when
-  the drill ended. If a spec has no recommendations, its `fixing_actions` (fixes as free text) take their place.
+- The *recommendations* in the incident spec. A recommendation is marked as done if it lists setting changes, and all
+  of them were in effect when the drill ended. If a spec has no recommendations, its `fixing_actions` (fixes as free
+  text) take their place.
 - The events of the drill. The responder (the trainee) may have made other changes, left the fix incomplete, received no
   alert, or left customer impact to remediate.
 
@@ -146,7 +147,10 @@ def _describe_missing(missing: list[SettingChange], responder_changes: list[Sett
 
 
 def _explain_harm(facts: IncidentFacts, change: SettingChange, in_effect: set[SettingChange]) -> str:
-    """Return a warning if a change worsens the impact on its own or did so in this drill, and otherwise ""."""
+    """Return a warning if `change` increased the customer impact, either when tested alone or in this drill.
+
+    Return "" otherwise.
+    """
     effects = facts.drill.effects
     rating, served_note = look_up_rating(effects, change)
     if effects is None or rating is not Rating.WORSENS:
@@ -228,7 +232,7 @@ def _items_for_remediation(facts: IncidentFacts, items: list[PostmortemItem]) ->
 
 
 def _item_for_lab_fault(facts: IncidentFacts) -> PostmortemItem:
-    """Return the item for repairing the Raft cluster's fault in the lab drill."""
+    """Return the item for repairing the injected fault, in a drill that runs on a Raft cluster (`drill --lab`)."""
     # Restarting or replacing a node can restore the service, but only a repair completes this item.
     fault = as_sentence(facts.log.plan.root_cause)
     if facts.recovery_batches and not facts.is_repaired:

@@ -3,7 +3,7 @@
 Runs as the process `shopper` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.
 
-The traffic is the same in both variants.
+The traffic is the same whether the incident runs with its bug or with the fix.
 
 Process args:
     purchases: The workload. Each item has `id`, `sku` (the product), `worker`, `at` (its start, in ticks) and

@@ -4,8 +4,8 @@ In this incident, a web crawler skips new pages because its Bloom filter is satu
 
 Workload: 2,000 new pages after 5,800 crawled ones.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary filter size and
-fallback.
+A metamorphic case reruns the incident with other settings and predicts whether it passes or fails. The cases vary the
+filter's size, and which filter matches are confirmed by an exact lookup.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"url": page_url(PRELOADED_PAGES + i), "high_value": i in high_value} for i in range(NEW_PAGES)]
 
 
-# Each case starts from the broken variant.
+# Each case applies its `overrides` to the settings that reproduce the bug.
 METAMORPHIC = (
     MetamorphicCase(
         name="capacity margin added to an outdated URL count",

@@ -3,9 +3,10 @@
 Runs as the process `payer` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and
 leaves bank accounts locked.
 
-The traffic is the same in both variants. A transfer that was definitely not accepted (the coordinator is unreachable or
-not the leader) is retried on the other coordinators. One that was sent but got no response is recorded with an unknown
-outcome and never retried.
+The traffic is the same whether the incident runs with its bug or with the fix.
+
+A transfer that was definitely not accepted (the coordinator is unreachable or not the leader) is retried on the other
+coordinators. A transfer that was sent but got no response is recorded with an unknown outcome and never retried.
 
 Process args:
     transfers: The workload in order, each with `id`, `source`, `target` and `cents`.

@@ -1,4 +1,8 @@
-"""The symbols of the on-call console and the debrief, as the help screen explains them."""
+"""The help screen's legends for an on-call drill: the symbols on each screen and their meanings.
+
+The trainee handles the incident on the *console* screen, and reviews it afterwards on the *debrief* screen. A *batch*
+is one run of the service's workload.
+"""
 
 from __future__ import annotations
 

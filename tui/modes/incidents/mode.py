@@ -1,4 +1,4 @@
-"""Registers the incidents mode with the dashboard shell: its screens, panes, keys and controller."""
+"""The dashboard plug-in (a `Mode`) for browsing and running incidents: its screens, panes, keys and controller."""
 
 from __future__ import annotations
 

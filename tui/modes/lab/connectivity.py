@@ -1,4 +1,4 @@
-"""Derives partition sides, link faults and ages from the cluster view, for the lab panes.
+"""Derives partition sides, link faults and elapsed times for the panes that show a lab (a running local cluster).
 
 A side is a group of nodes in a network partition. The actual state of processes, links and sides comes from the
 supervisor. Roles and terms come from the status report that each node last sent (`NodeState`).
@@ -56,7 +56,8 @@ def sorted_by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
 def report_age_us(view: ClusterView, state: NodeState) -> Micros:
     """Return the age of a node's report in lab time.
 
-    The ages within a report were measured when it was sent. Add the result to one of them to get its current value.
+    A report contains elapsed times, such as the time since a peer last responded, as of when it was sent. Add the
+    result to such a time to bring it up to date.
     """
     return max(0, round((view.now_us - state.at_us) * view.plan.pace))
 

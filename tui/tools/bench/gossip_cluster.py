@@ -1,7 +1,7 @@
 """A simulated cluster that runs only the gossip protocol, for `bench gossip` and `bench detect`.
 
-Each node is the same `Gossip` state machine that real nodes run, and messages are dropped and delayed by the same code.
-Unlike `cluster.sim`, it runs no Raft, clients or checkers, so it scales to 1,000 nodes.
+Each node is the `Gossip` state machine that real nodes run. Message loss and delay also use the real cluster's code.
+Unlike `cluster.sim`, this simulation runs no Raft, clients or checkers, so it scales to 1,000 nodes.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class GossipCluster:
 
     Attributes:
         link_fault: The loss and delay that apply to every link, or None.
-        on_step: Called with the result of each step of each node.
+        on_step: Called after each *step*, in which one node handles one input. It receives the node and its output.
     """
 
     def __init__(self, node_count: int, policy: GossipPolicy, seed: int) -> None:

@@ -1,8 +1,8 @@
 """Conditions that select the moment in a recording at which a screenshot is taken.
 
-A *condition* is a predicate on the cluster view (the cluster's state at one moment). `catalog` assigns one to each lab
-screenshot. Fixed times would not work, because election timing differs between runs. If a run never meets the
-condition, no screenshot is taken.
+A *condition* is a predicate on the cluster view (the cluster's state at one moment). The `catalog` module assigns a
+condition to each screenshot of a running cluster. Fixed times would not work, because election timing differs between
+runs. If a run never meets the condition, no screenshot is taken.
 """
 
 from __future__ import annotations
@@ -70,7 +70,10 @@ def _committed_term(state: NodeState) -> int:
 
 
 def rumour_stopped_by_partition(view: ClusterView) -> bool:
-    """Check that the latest rumour has reached every running node on one side of a partition, and no others."""
+    """Check that the latest rumour has reached every running node on one side of a partition, and no others.
+
+    A rumour is a text that the user gives to one node, to watch it spread by gossip.
+    """
     if len(view.sides) < 2 or not view.rumours:
         return False
     informed = {receipt.node for receipt in view.rumours[-1].learned}
@@ -79,7 +82,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
 
 
 def has_split_gossip_views(view: ClusterView) -> bool:
-    """Check for a partition in which the sides disagree on which nodes are alive, with one opinion per side."""
+    """Check for a partition in which the sides disagree on which nodes are alive: N sides, N different views."""
     return len(view.sides) > 1 and count_live_sets(view) == len(view.sides)
 
 

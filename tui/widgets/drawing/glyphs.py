@@ -17,7 +17,8 @@ from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 # Maps each style name to its purpose. The following names are valid too:
 # - side.a … side.d: the sides of a network partition.
 # - term.0 … term.5: Raft terms, modulo six.
-# - phi.0 … phi.9: suspicion levels. phi.<upper>/<lower> gives the levels of a cell's upper and lower half.
+# - phi.0 … phi.9: the suspicion levels of the phi accrual failure detector.
+# - phi.<upper>/<lower>, such as phi.2/7: two suspicion levels, for the upper and lower half of one character.
 # - detector.<name>: a failure detector.
 STYLES: dict[str, str] = {
     **dict.fromkeys(NODE_GLYPHS, "the state of a node"),

@@ -1,4 +1,4 @@
-"""A cell buffer for drawing one line of the debugger's sequence diagram: arrows, and each node's vertical lifeline."""
+"""A buffer for drawing one line of the debugger's sequence diagram: arrows, and each node's vertical lifeline."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.state import Row
 
 
 class LineBuffer:
-    """A line of styled cells. Later writes overwrite earlier ones."""
+    """A line of characters, each with a style. Later writes overwrite earlier ones."""
 
     def __init__(self, width: int) -> None:
         self._width = width
@@ -35,7 +35,7 @@ class LineBuffer:
         crossings: Sequence[int],
         stroke: str,
     ) -> None:
-        """Draw an arrow between two lifelines, with the first of `labels` that fits next to the sender.
+        """Draw an arrow between two lifelines, and label it near `start_x` with the first of `labels` that fits.
 
         `lifelines_between` holds the x positions of the lifelines that the arrow passes. `crossings` is the subset at
         which to draw `┼`; the other lifelines are left unchanged. `stroke` is the character for the arrow's shaft.
@@ -59,7 +59,7 @@ class LineBuffer:
             self.put(first if step > 0 else first - len(name) + 1, name, style)
 
     def to_row(self, first_x: int = 0) -> Row:
-        """Return the cells from `first_x` on as spans."""
+        """Return the line from position `first_x` on, as (text, style) pairs."""
         styles = self._styles
         starts = [first_x, *[x for x in range(first_x + 1, self._width) if styles[x] != styles[x - 1]], self._width]
         return tuple([("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])

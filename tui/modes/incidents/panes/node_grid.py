@@ -2,9 +2,11 @@
 
 The grid replaces the run's table, which has one row per node, if the incident spec sets `cells = true` under [view].
 A box shows the node's name and the value in the first column of the node's row. The spec's conditions for that column,
-such as `bad = "> 1"`, determine the color. Color is never the only signal: a value that does not fit becomes a glyph.
+such as `bad = "> 1"`, determine the color. If the value does not fit, the box shows a glyph such as ✓, so that
+color is never the only signal.
 
-A node has the same position in the grids of the broken and the fixed run. Parameters named `all_runs` hold those runs.
+An incident can run twice, once with its bug and once with the fix. Parameters named `all_runs` hold these runs, so that
+a node has the same position in both grids.
 """
 
 from __future__ import annotations

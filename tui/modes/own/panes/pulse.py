@@ -1,7 +1,12 @@
-"""The summary bar for user-supplied nodes.
+"""The one-line summary bar for a cluster that runs the user's own program or servers (`faultline own`).
 
-It shows the workload, the verdict, the leader, the number of held messages, the rules that intercept messages, the
-number of client operations, and the nodes' program.
+From left to right, it shows:
+
+- The workload's name, and the checker's verdict on the client history.
+- The leader.
+- The number of messages that are being held back from delivery, and the user's rules for intercepting messages.
+- How many client operations succeeded.
+- The program that the nodes run.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""The screens for a lab of real servers, such as etcd: Live, Faults and the inspector.
+"""The Live, Faults and inspector screens for a local cluster of real servers, such as etcd.
 
-Each extends a screen of the built-in lab or of `faultline own`, and shows server names (etcd1) instead of node IDs.
+Each class extends the corresponding screen for the built-in Raft cluster or for user-written nodes (`faultline own`).
+It shows server names (etcd1) instead of node IDs (n1).
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import fit, pack_into_lines
 
-LINKED_NODES_MAX = 16  # with more nodes, the link lines would hide them
+LINKED_NODES_MAX = 16  # with more nodes, links are not drawn, because the lines would hide the nodes
 ONE_WAY_LINKS_LISTED_MAX = 3
 MARGIN_WIDTH = 3
 
