@@ -24,7 +24,7 @@ _SHARED_OPTIONS = ("rate", "seed", "record", "log_dir")  # valid for every kind 
 
 @dataclass(frozen=True, kw_only=True)
 class LabOptions:
-    """The arguments of `Lab`, which documents them. None selects the default."""
+    """The constructor arguments of `Lab`; see that class for their meaning. None selects the default."""
 
     nodes: int | None
     program: StrPath | Sequence[StrPath] | None
@@ -44,7 +44,8 @@ class LabOptions:
     def build_spec(self) -> LabSpec:
         """Validate the options, and convert them to a `LabSpec`.
 
-        Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if a server's program is not installed.
+        Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if the executable of a real server, such as
+        etcd, is not installed.
         """
         if self.servers is not None:
             spec = self._build_server_spec(self.servers)

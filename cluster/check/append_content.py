@@ -13,7 +13,7 @@ from cluster.check.models import UNOBSERVABLE, Value
 from cluster.check.operations import Operation
 
 Content = str
-# The optimizations that scan the values seen by reads are skipped if those have more characters than this in total.
+# Some checker optimizations scan every value that was read. They are skipped if the total length exceeds this.
 OBSERVED_CHARS_MAX = 1_000_000
 
 

@@ -2,7 +2,7 @@
 
 With distinct values, each read identifies its write: a read of 3 must come after the only write of 3, and before the
 next write. A write and the reads of its value therefore form a *block*, which is contiguous in any linearization. A
-compare-and-set (CAS) from 3 to 4 continues the block of 3, followed by the reads of 4.
+compare-and-set (CAS) extends a block. With a CAS from 3 to 4, the block is: write 3, reads of 3, the CAS, reads of 4.
 
 The history is linearizable if the blocks can be put in an order that respects real time. That is possible unless two
 blocks must each precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, where blocks are "clusters").
@@ -79,8 +79,9 @@ def _find_effective_mutations(
 ) -> list[Operation] | None:
     """Return the writes and CAS operations that must have taken effect.
 
-    They either succeeded, or wrote a value that a read returned or a CAS expected. Return None if such a value has no
-    writer.
+    An operation took effect if it succeeded or if its value was observed. A value is observed when a read returns it,
+    or when a CAS that took effect expects it. `writers` maps each value to the operation that wrote it. Return None if
+    an observed value other than `initial_value` has no writer.
     """
     effective = [o for o in writers.values() if o.outcome == "ok"]
     observed_values = [*read_values, *(o.expect for o in effective if o.f == "cas")]

@@ -4,9 +4,10 @@ A *position* is the index of an invocation or completion in the history. The sea
 only knows where it is *blocked*: at the first completion that it could not linearize. This module finds the violation
 at or after that position.
 
-In a short history, it bisects the prefixes. In a long history, checking a whole prefix is too slow, so it checks an
-*excerpt*: only the last few operations of the prefix, starting from any value. Since an excerpt assumes nothing about
-the earlier operations, a violation in it is a violation of the whole history.
+In a short history, a binary search finds the shortest prefix that is not linearizable. In a long history, checking a
+whole prefix is too slow, so only its last few operations are checked. These form an *excerpt*, in which the key may
+start with any value. Since an excerpt assumes nothing about the earlier operations, a violation in it is a violation of
+the whole history.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from cluster.check.operations import Operation, Position, history_prefix
 from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
 
 _SHORT_HISTORY_OPERATIONS_MAX = 1_000
-_PREFIX_STEPS_MAX = 2_000  # the step limit for checking one prefix of a short history
+_PREFIX_STEPS_MAX = 2_000  # the maximum number of search steps for one prefix of a short history
 _EXCERPT_OPERATIONS = 25  # the length of an excerpt
 _EXCERPTS_MAX = 100  # the maximum number of excerpts to check near one position
 
@@ -38,6 +39,7 @@ class ViolationLocator:
         """Return the end of the shortest non-linearizable prefix.
 
         Call this once `KeySearch` has found that the history before `end_position` has no linearization.
+        `blocked_position` is where that search was blocked.
         """
         # The prefix that ends at `blocked_position` may still be linearizable, because operations that complete later
         # count as pending in it. Longer prefixes are therefore tried too.
@@ -66,7 +68,10 @@ class ViolationLocator:
         return self._check_excerpts(position, ends)
 
     def _check_excerpts(self, near: Position, ends: Sequence[Position]) -> Position | None:
-        """Check the excerpt that ends at each of `ends`, and return the first end that proves a violation."""
+        """Check the excerpt that ends at each of `ends`, and return the first end that proves a violation.
+
+        The excerpts are taken from the operations around the position `near`.
+        """
         at = bisect_left(self._operations, near, key=lambda o: o.invoked_at)
         nearby, dropped_count = drop_older_operations(self._operations[: at + _EXCERPTS_MAX], at)
         initial_values = None if dropped_count else self._initial_values

@@ -1,7 +1,7 @@
-"""Tab completion for operator commands.
+"""Tab completion for the commands that a user types to control a lab (a local cluster), such as `crash n2`.
 
-The candidates come from the verb tables, from a `Roster` (a snapshot of the cluster's nodes and faults), and from a
-`Dialect` (the commands and targets that this kind of lab accepts).
+A command's first word is its *verb*. The candidates come from the `Verb` definitions, from a `Roster` (a snapshot of
+the cluster's nodes and faults), and from a `Dialect` (the commands and targets that this kind of lab accepts).
 
 Invariant: every completion is a valid command or the prefix of one, and none is offered twice.
 """
@@ -68,13 +68,16 @@ def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
 
 
 def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
-    """Return the matching standard verbs, or the matching aliases if there are none."""
+    """Return the verb names that start with `prefix`. If no name does, return the matching aliases."""
     names = [verb.name for verb in verbs if verb.name.startswith(prefix)]
     return names or [spelling for verb in verbs for spelling in verb.spellings if spelling.startswith(prefix)]
 
 
 def _complete_after_every(every_prefix: str, rest: str, roster: Roster, dialect: Dialect) -> list[str]:
-    """Complete the text after `every 5s`: an optional `for`, then any command except another `every`."""
+    """Complete `rest`, the text after a prefix such as `every 5s`, which repeats a command.
+
+    The candidates are `for`, which limits the duration, and any command except another `every`.
+    """
     commands = [every_prefix + line for line in complete(rest, roster, dialect) if not line.startswith("every")]
     return [*commands, every_prefix + "for"] if " for " not in every_prefix and rest in ("", "f", "fo") else commands
 
@@ -91,7 +94,10 @@ def _is_command_or_prefix(line: str, dialect: Dialect) -> bool:
 
 
 def _next_words(completions: tuple[str, ...], typed_words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
-    """Expand a verb's `completions` into the candidates for the word after `typed_words`."""
+    """Return the candidates for the word after `typed_words`.
+
+    `completions` holds the verb's literal words, and placeholders such as `ANY_TARGET`, which are expanded here.
+    """
     if typed_words[-1] in ("for", "within", "every"):
         return ["1s", "3s", "5s", "10s", "30s"]
     offers: list[str] = []

@@ -5,8 +5,8 @@ For example, `import cluster.check.judge` still works although that module is no
 - An import finder handles the old path of a module.
 - A `__getattr__` function in each module (PEP 562) handles the old name of a function, class or constant.
 
-Invariant: the hooks run, and load the table, only after a normal lookup has failed. An old name therefore never
-replaces an existing one.
+Invariant: the hooks run, and load the table, only after a normal lookup has failed. An old name therefore never shadows
+a current name.
 """
 
 from __future__ import annotations

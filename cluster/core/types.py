@@ -29,9 +29,9 @@ DATAGRAM_BYTES_MAX = 16 * 1024
 # Limits per AppendEntries message. They bound how long one message can block a follower's event loop.
 APPEND_ENTRIES_MAX = 512
 APPEND_BYTES_MAX = 1024 * 1024
-# Snapshots are sent in chunks so that they do not delay heartbeats: chunk size, and chunks in flight per follower.
+# Snapshots are sent in chunks so that they do not delay heartbeats.
 SNAPSHOT_CHUNK_BYTES = 256 * 1024
-SNAPSHOT_CHUNKS_MAX = 4
+SNAPSHOT_CHUNKS_MAX = 4  # chunks in flight per follower
 # The largest snapshot that a follower buffers in memory.
 SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024
 # A leader rejects further writes as "overloaded" while this many are waiting to be committed.
@@ -43,7 +43,7 @@ _NODE_ID = re.compile(NODE_ID_PATTERN)
 
 
 class Role(StrEnum):
-    """A node's Raft role (§5.1), including the pre-candidate of thesis §9.6."""
+    """A node's Raft role (Raft paper §5.1), including the pre-candidate of Ongaro's thesis (§9.6)."""
 
     FOLLOWER = "follower"
     PRECANDIDATE = "precandidate"

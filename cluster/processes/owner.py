@@ -1,7 +1,8 @@
 """The process owner: starts, signals and shuts down the children of one zygote, and explains their exits.
 
-The zygote is the helper process that forks the children and reports their state changes (see `zygote`). Labs and
-incident runs both use this module. Policy, such as when to restart a process, is up to the caller.
+The zygote is the helper process that forks the children and reports their state changes (see `zygote`). This module
+serves both labs (interactive local clusters) and incident reproductions. Policy, such as when to restart a process, is
+up to the caller.
 
 Invariants:
 - Processes are addressed by name. Pids are used only for display, and to kill the children if the zygote is gone.
@@ -87,7 +88,10 @@ class ProcessOwner:
         return frozenset(self._requested_names)
 
     def describe_exit(self, status: int, log: Path, line_prefix: str = "") -> Exit:
-        """Explain the exit of the newest process that wrote to `log`. `line_prefix` is removed from its log lines."""
+        """Explain a process's exit from its exit `status` and the last lines of its `log`.
+
+        Only the lines of the newest process that wrote to `log` are used. `line_prefix` is removed from each line.
+        """
         lines = tuple(line.removeprefix(line_prefix) for line in read_log_tail(log, self._log_offsets[log]))
         return describe_exit(status, lines, out_of_memory=self._oom_kills.has_new_kills())
 

@@ -1,10 +1,10 @@
-"""Starts a subprocess, such as the supervisor, early, so that its imports overlap with those of this process.
+"""Starts a Python subprocess before it is needed, so that both processes import their modules in parallel.
 
 The subprocess then waits for its job, which `cluster.processes.launch` later writes to its standard input.
 
 Invariants:
 - This module imports almost nothing, because it runs first at startup.
-- A process that is started but never taken is killed when this process exits.
+- A subprocess that is never claimed with `take` is killed when this process exits.
 """
 
 from __future__ import annotations

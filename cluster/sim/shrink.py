@@ -1,12 +1,13 @@
-"""Minimizes a failing simulated run, so that its repro is short enough to debug.
+"""Minimizes a failing simulated run, so that it is short enough to debug.
 
-The search reruns *candidates*: variants of the setup with fewer steps, fewer faults, a uniform network or fewer
-clients. One run is smaller than another if it has fewer faults, or as many faults and an earlier violation.
+A `Setup` holds the inputs of a run, and an `Outcome` holds its result. The search runs *candidates*: copies of the
+setup with fewer simulation steps, fewer faults, a uniform network or fewer clients. One run is smaller than another if
+it has fewer faults, or as many faults and an earlier violation.
 
 Invariants:
 - The result violates the same invariant. A different violation found during the search is another bug, and is ignored.
 - The number of runs and the steps of each run are bounded.
-- Every candidate is an ordinary `Setup`, so the result can be replayed from its repro file alone.
+- Every candidate is an ordinary `Setup`, so the result can be replayed from its saved setup (the repro file) alone.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds `LabOpened`, the first event of a lab, which describes its configuration."""
+"""Builds `LabOpened`, the first event that a lab (a local cluster) emits. It describes the lab's configuration."""
 
 from __future__ import annotations
 
@@ -24,7 +24,11 @@ def build_opened_event(
     previous_commit_index: int = 0,
     previous_commit_term: int = 0,
 ) -> LabOpened:
-    """Build the event. The previous commit is that of the last lab on the same data directory, or 0."""
+    """Build the event.
+
+    `previous_commit_index` and `previous_commit_term` identify the last Raft entry that an earlier lab committed in the
+    same data directory. Both are 0 if there is none.
+    """
     return LabOpened(
         at_us=now_us(),
         run=run,

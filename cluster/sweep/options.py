@@ -23,7 +23,8 @@ def build_template(
 ) -> Setup:
     """Return the setup without its seed and script. Raise `UsageError` if an option is invalid.
 
-    With a script, the default is to inject no random faults and to end the run when the script ends.
+    `has_script` is set if the user supplied a script of commands to run. The default is then to inject no random faults
+    and to end the run when the script ends.
 
     Args:
         nodes: The number of nodes.
@@ -51,7 +52,10 @@ def build_template(
 
 
 def parse_fault_kinds(text: str) -> tuple[str, ...]:
-    """Parse a list such as "crash,partition", or "all" or "none", into stored fault names."""
+    """Parse "all", "none" or a list such as "crash,partition" into the fault names that a `Setup` stores.
+
+    Aliases are resolved: for example, "partition" is stored as "cut".
+    """
     known = (*FAULTS, *FAULT_ALIASES, "all", "none")
     names = (match_name(part, known) or part for part in map(str.strip, text.split(",")))
     wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))

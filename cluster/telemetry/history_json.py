@@ -19,7 +19,7 @@ _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 
 
 def to_json_record(line: HistoryLine) -> dict[str, Any]:
-    """Return the JSON fields of a line. There is no index: lines arrive in any order, and `time` orders them."""
+    """Return the JSON fields of a line. Jepsen's `index` is omitted: lines arrive out of order, so sort by `time`."""
     if line.is_json:
         return _to_workload_record(line)
     value: Any = list(line.value)

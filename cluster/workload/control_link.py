@@ -1,8 +1,11 @@
-"""A workload client's control connection: it receives supervisor messages and sends the history.
+"""A workload client's connection to the supervisor, the process that manages the cluster.
+
+The client receives instructions, such as a new request rate. It sends its *history*: a record for the invocation and
+for the result of each operation.
 
 Invariants:
-- An operation's `invoke` record is written to this socket (see `drain`) before the operation is sent to a node. Once
-  the supervisor has read all sockets, it therefore has the invocation of every write whose effect a client has seen.
+- An operation's `invoke` record is written to this socket (see `drain`) before the operation is sent to a node. So if
+  any client has seen a write, the supervisor finds that write's invocation by reading the sockets of all clients.
 - EOF ends the process at once, so that no client outlives its supervisor.
 """
 

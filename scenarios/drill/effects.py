@@ -1,7 +1,9 @@
 """Stores what each setting change does to an incident, as measured by `faultline matrix SLUG --save`.
 
-The command runs the incident's broken variant once as it is (the *unmitigated* run), and once for each change that a
-drill's trainee can make, such as `fencing=on`. A drill's debrief uses the results to explain the trainee's changes.
+A *variant* is a set of settings: the broken variant reproduces the incident, and the fixed variant prevents it. The
+command runs the broken variant once as it is (the *unmitigated* run). That run is repeated with each change that a
+trainee can make in an on-call drill, such as `fencing=on`. The debrief after a drill uses the results to explain the
+trainee's changes.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -45,8 +47,8 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 class Measurement(msgspec.Struct, frozen=True):
     """The result of one run with `changes`.
 
-    `served` is the *served share*: the work that the run completed, from 0 to 1, relative to the incident's fixed
-    variant.
+    `served` is the *served share*: the work that the run completed, divided by the work that the fixed variant
+    completes, and capped at 1.
     """
 
     changes: Changes = msgspec.field(name="settings")
@@ -61,7 +63,7 @@ class Measurement(msgspec.Struct, frozen=True):
 
 
 class Effects(msgspec.Struct, frozen=True):
-    """The measurements of one incident.
+    """The measurements of one incident. A field's `name=` is its key in the JSON file.
 
     Attributes:
         unmitigated: The run of the broken variant without any change.
@@ -87,7 +89,7 @@ class Effects(msgspec.Struct, frozen=True):
     def decoy_candidates(self) -> Changes:
         """The changes that have no effect on their own and touch no setting of the minimal fix.
 
-        One becomes `harmless` if a further run shows that the minimal fix still works with it.
+        A candidate is added to `harmless` if a further run shows that the minimal fix still works together with it.
         """
         fix_names = {setting_name(setting) for setting in self.minimal_fix}
         alone = (
@@ -218,7 +220,10 @@ def save(folder: Path, effects: Effects) -> Path:
 
 
 def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
-    """Return the local measurements, or else the shipped ones. Skip an unusable file and report it to `warn`."""
+    """Return the local measurements from the directory `folder`, or else those shipped with the incident.
+
+    An unusable file is skipped and reported to `warn`.
+    """
     return _load_or_warn(lambda: read_local(folder, slug), warn) or _load_or_warn(lambda: read_shipped(slug), warn)
 
 

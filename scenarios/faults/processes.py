@@ -1,8 +1,8 @@
 """Injects the process faults of an incident run: sends signals, and tracks the state changes that the kernel reports.
 
-A step (`FaultStep`) is one fault of the run: here, a pause (SIGSTOP), kill (SIGKILL), term (SIGTERM) or restart.
-`begin` requests the state change, and the `on_*` methods receive the kernel's confirmation. A step with a duration is
-undone afterwards, by resuming or restarting the process.
+A step (`FaultStep`) is one fault of the run. This module handles four types: pause (SIGSTOP), kill (SIGKILL), term
+(SIGTERM) and restart. `begin` requests the state change, and the `on_*` methods receive the kernel's confirmation. A
+step with a duration is undone afterwards, by resuming or restarting the process.
 
 Invariants:
 - A step is logged only when the kernel has reported the state change, or the process is already in that state.
@@ -60,7 +60,8 @@ class ProcessFaults:
     def begin(self, step: FaultStep, processes: Iterable[str], *, is_already_signaled: bool = False) -> None:
         """Start a step on the given processes.
 
-        Set `is_already_signaled` if the signal comes from elsewhere, such as a failpoint. No signal is sent then.
+        Set `is_already_signaled` if the signal comes from elsewhere, such as a failpoint in the process's own code.
+        This method then sends no signal.
         """
         processes = tuple(processes)
         self._log.begin(step, processes)

@@ -3,7 +3,7 @@
 A pipeline is a batch of one user's requests that is sent in a single RPC call. A request is only an ID string.
 
 Each request is delivered at most once. A pipeline is retried only if it was never sent; one that was sent but got no
-response is recorded in the history as unknown.
+response is recorded in the client's operation history with an unknown outcome.
 """
 
 from __future__ import annotations

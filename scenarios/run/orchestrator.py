@@ -10,7 +10,8 @@ The module `launch` prepares the run's directories and ports. An `Orchestrator` 
 A helper process, the zygote, forks all processes and sends a `Report` whenever one starts, stops, continues or exits.
 
 In this module, a run fails if it cannot be completed, for example because a process crashes unexpectedly. That is
-unrelated to violations, which the incident's checker finds afterwards in the run's records.
+unrelated to violations, which the incident's checker finds afterwards in the *records*: the JSON lines that the run's
+processes write.
 """
 
 from __future__ import annotations
@@ -60,7 +61,8 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     Attributes:
         records_dir: The directory for the records, which is kept after the run.
         work_dir: The private working directory, which is removed.
-        clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen.
+        clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen
+            (paused as a whole, including its clock).
     """
 
     records_dir: Path
@@ -321,7 +323,7 @@ class Orchestrator:
         return True
 
     def _on_rules_applied(self, injector: str, version: int) -> None:
-        """Note that the component named `injector` has applied this `version` of the rules for network faults."""
+        """Record that `injector`, a proxy or a group of servers, has applied this `version` of the network faults."""
         self._timeline.on_rules_applied(injector, version)
         self._state_changed.set()
 
@@ -393,7 +395,10 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_go(self) -> None:
-        """Wait without a timeout for `START_WORKLOAD`, if the plan requires it. The run ends if the UI detaches."""
+        """Wait for the UI's `START_WORKLOAD` command, if the `RunPlan` requires it.
+
+        There is no timeout, but the run ends if the UI detaches.
+        """
         if self._awaiting_go:
             self._record_phase("waiting")
         await self._wait_while(lambda: self._awaiting_go)

@@ -1,6 +1,9 @@
-"""Building blocks shared by the tables of an incident spec: the base struct, names, triggers and durations.
+"""Building blocks shared by the TOML tables of an incident spec: the base struct, names, triggers and durations.
 
-A trigger names the failpoint or trace event, and the process, that starts a fault or another process.
+A trigger says when to inject a fault or start a process. `failpoint:pay.before_charge@w1` fires when the process `w1`
+reaches that named place in its code. `trace:lock.acquired@w1` fires when `w1` reports that event.
+
+The `key` parameter of the error functions is the location in the spec that the message cites.
 
 A duration is a number of milliseconds (`900`), a setting whose name ends in `_ms` (`ttl_ms`), or such a setting times a
 number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale, a factor that slows the whole run down.
@@ -62,7 +65,7 @@ def parse_trigger(text: str) -> Trigger:
 
 
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
-    """Format the error for a `SETTING=VALUE` at `key` that is not among `known`."""
+    """Format the error for `setting`, a `SETTING=VALUE` string that is not among the `known` ones."""
     return f"{key}: unknown setting or value in {setting!r}{format_choices(setting, known)}"
 
 

@@ -1,7 +1,8 @@
 """The messages between an incident run and an attached UI, over a Unix socket in the run's private directory.
 
-The run sends *updates*: a `RunDescription` first, `RunFinished` last, and its records and current time in between. The
-UI sends commands, such as "pause w1", and each gets a `CommandResponse`.
+The run sends *updates*: a `RunDescription` first and `RunFinished` last. In between, it sends its current time and its
+*records*, the JSON lines that it writes to its log files. The UI sends commands, such as "pause w1", and each gets a
+`CommandResponse`.
 
 Invariants:
 - Every event of a run reaches the UI as a record, so a finished run can be viewed like a live one.
@@ -71,6 +72,7 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
 
     Attributes:
         slug: The incident's name.
+        variant: The named set of settings that the run starts from, such as "broken".
         settings: The settings at the start of the run.
         scale: The factor by which all of the run's timers are stretched.
         duration_s: The workload's time limit.
@@ -147,6 +149,9 @@ RUN_COMMANDS: Codec[CommandRequest] = Codec(CommandRequest)
 
 
 def record_time_ns(record: Record) -> int:
-    """Return a record's timestamp: `mono_ns` in ledgers and traces, `time` in histories. Both use the same clock."""
+    """Return a record's timestamp.
+
+    The field is `time` in a client's operation history, and `mono_ns` in other files. Both use the same clock.
+    """
     at_ns = record.get("mono_ns", record.get("time", 0))
     return at_ns if isinstance(at_ns, int) else 0

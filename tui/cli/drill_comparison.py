@@ -1,7 +1,7 @@
 """Formats a comparison of trainees' on-call drill results, as text tables or CSV, for `faultline drills FILES`.
 
-An *exercise* is a combination of incident, seed, level and version of the scoring rules. The text output has one table
-per exercise.
+An *exercise* is a combination of incident, seed, difficulty level and version of the scoring rules. The text output has
+one table per exercise.
 """
 
 from __future__ import annotations

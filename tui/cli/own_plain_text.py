@@ -1,4 +1,4 @@
-"""Plain-text descriptions of a lab of user-supplied nodes, for the line-based client."""
+"""Describes a lab (a local cluster) of user-supplied nodes, for the client that prints plain lines of text."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _STATE_DESCRIPTIONS = {"follower": "running", "leader": "the leader", "stale": "
 
 
 def identify_state(view: ClusterView) -> Hashable:
-    """Return a value that changes with the lab's state, but not with its counters."""
+    """Return a key for detecting state changes, such as a new leader or fault. Counters do not affect it."""
     return (
         view.traffic.phase,
         view.frozen,

@@ -5,8 +5,9 @@ which `--repro` replays.
 
 Invariants:
 - Progress goes to standard error and the report to standard output.
-- Exit code 1 means that a violation was found or reproduced; 3 means that nothing was exercised or that a check was
-  inconclusive.
+- Exit code 1 means that a violation was found or reproduced.
+- Exit code 3 means that the sweep is inconclusive: a check could not finish, no leader was elected, or no write was
+  acknowledged.
 - The report is printed in full even if a repro file cannot be written.
 """
 

@@ -1,6 +1,7 @@
 """Classifies cluster events by how soon the dashboard must repaint after them (see `tui.shell.frame_clock`).
 
-The result of a key press and a new leader are painted at once. Routine counter updates are painted at a lower rate.
+Two kinds of event are painted at once: the result of a key press, and the election of a leader. Routine counter updates
+are painted at a lower rate.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Opens the `Kv` client that matches a list of URLs: for the built-in Raft group, or for etcd."""
+"""Opens a key-value client (`Kv`) for etcd or for faultline's built-in Raft group, depending on the URLs."""
 
 from __future__ import annotations
 

@@ -160,7 +160,7 @@ class StoreGroup(Group):
             self._wake_waiters()
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """Return the nodes of the rack named `role`. For example, the fault target `db.r2` selects rack "r2"."""
+        """Return the nodes of one rack. `role` is the rack's name, such as "r2" in the fault target `db.r2`."""
         nodes = nodes_in_rack(self._layout.ring, role)
         if not nodes:
             raise UsageError(f"unknown rack {role!r}: no node of the ring store is in that rack")

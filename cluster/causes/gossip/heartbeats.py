@@ -1,6 +1,7 @@
 """Explains, for the debugger's `why` command, how a gossip heartbeat reached a node and why no newer one arrived.
 
-The results are claims: the checkable lines of an answer. Terms:
+Terms:
+- *Claim*: one line of the `why` answer, stored as data so that it can be checked.
 - *Subject*: the node that produced the heartbeat.
 - *Generation*: a number that identifies one start of the subject's process. Heartbeats are ordered by the pair
   (generation, heartbeat number).
@@ -54,8 +55,8 @@ def explain_missing_heartbeat(
 ) -> list[Claim]:
     """Explain why `node` has no newer heartbeat of `subject` at step `until_step`.
 
-    The search for lost messages and faults begins at step `since_step`, such as the step at which the subject produced
-    the last heartbeat that `node` received.
+    The search for lost messages and faults covers the steps from `since_step` to `until_step`. For example, it can
+    begin when the subject produced the newest heartbeat that `node` has.
     """
     views = {each: endpoints_at(trace, each, until_step) for each in sorted_by_number(trace.nodes)}
     versions = {

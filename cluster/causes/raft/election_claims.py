@@ -1,7 +1,8 @@
 """The claims about Raft elections. A `Claim` is one line of the debugger's `why` answer, stored as data.
 
-Each claim inherits the field `step`, the step of the run that the line refers to, and each docstring starts with an
-example of the line. `selected_message_id` is the message that the debugger highlights for the line.
+Each class's docstring starts with an example of its line. Every claim inherits the field `step`, the step of the run
+that the line refers to. `selected_message_id` is the message that the debugger highlights for the line. A field's
+`name=` is its key in the serialized claim.
 """
 
 from __future__ import annotations
@@ -48,9 +49,9 @@ class VoteReceived(Claim, frozen=True):
 
 
 class VoteRejected(Claim, frozen=True):
-    """For example: "n2 rejects n1's vote request for term 3", or its pre-vote if `pre`.
+    """For example: "n2 rejects n1's vote request for term 3". `pre` is set if the request was for a pre-vote.
 
-    `message_id` identifies the request. `reason` is the rule that applied, or None if it was not traced.
+    `message_id` identifies the request. `reason` is the voter's reason, or None if the trace does not record it.
     """
 
     node: NodeId
@@ -83,7 +84,7 @@ class TimerReset(Claim, frozen=True):
 class RepeatedElectionTimeouts(Claim, frozen=True, tag="timer_expired_before"):
     """For example: "n2's election timer has already expired 3 times in a row without contact with a leader".
 
-    The first of these `count` timeouts is at `step`. They lead up to the timeout being explained, at `until_step`.
+    The user asked about the timeout at `until_step`. It follows `count` earlier timeouts, the first at `step`.
     """
 
     node: NodeId

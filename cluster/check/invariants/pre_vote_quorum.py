@@ -3,9 +3,9 @@
 A pre-vote is a voter's statement that it would vote for the node. Without this rule, a partitioned node keeps raising
 its term, and deposes a healthy leader when it reconnects.
 
-Each voter reports the pre-votes that it grants, and the monitor counts them. A report can be late or lost. An election
-is therefore a violation only if it lacks a majority even when every voter whose report may be missing is counted in its
-favour.
+Each voter reports the pre-votes that it grants, and `PreVoteQuorum` counts them. A report can be late or lost. A voter
+whose report may be missing is therefore assumed to have granted its pre-vote. An election is a violation only if it
+still lacks a majority.
 """
 
 from __future__ import annotations
@@ -96,7 +96,8 @@ class PreVoteQuorum(Monitor):
     def _check_pre_votes(self, election: RoleReported, now: Micros) -> Violation | None:
         """Return a violation if the candidate in `election` had too few pre-votes.
 
-        If late reports could change the result, keep the election for a later check. If only lost ones could, skip it.
+        If missing reports could complete the majority, return None. The election is then checked again later, unless
+        none of those reports can still arrive.
         """
         grants = self._pre_votes_granted.get((election.node, election.term), {})
         voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]

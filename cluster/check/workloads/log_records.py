@@ -1,4 +1,7 @@
-"""Parses the values of the kafka workload's operations. Keys become strings, as they are in a JSON object."""
+"""Parses the operations of Maelstrom's `kafka` workload, in which clients send messages to logs and poll them.
+
+A *key* names one log. Keys are converted to strings, as they are in a JSON object.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,10 @@ def parse_poll_results(poll: Operation) -> Iterator[LogRecord]:
 
 
 def parse_offsets(value: Any, line: int) -> dict[str, int]:
-    """Parse the offsets of `commit_offsets` or `list_committed_offsets`, omitting keys whose offset is null."""
+    """Parse the offsets of `commit_offsets` or `list_committed_offsets`, omitting keys whose offset is null.
+
+    `line` is the operation's line number in the history, for error messages.
+    """
     if value is None:
         return {}
     if not isinstance(value, dict) or not all(offset is None or type(offset) is int for offset in value.values()):

@@ -36,7 +36,7 @@ LINEARIZABLE, LEASE, SERIALIZABLE = READ_MODES = "linearizable", "lease", "seria
 
 
 class Put(msgspec.Struct, frozen=True, array_like=True, tag="put", gc=False):
-    """Sets a key. With a `lease`, the key is deleted when the lease ends; 0 detaches the key from any lease."""
+    """Sets a key. With a `lease`, the key is deleted when that lease ends. `lease=0` detaches it from any lease."""
 
     key: str
     value: str
@@ -155,7 +155,7 @@ class TimeToLive(msgspec.Struct, frozen=True, array_like=True, tag="ttl", gc=Fal
     lease: int
 
 
-# ---- sessions (thesis §6.3) -----------------------------------------------------------------------------------------
+# ---- sessions, which deduplicate retried writes (Raft thesis §6.3) --------------------------------------------------
 
 
 class OpenSession(msgspec.Struct, frozen=True, array_like=True, tag="open", gc=False):
@@ -234,9 +234,9 @@ TimedWrite = Grant | KeepAlive | Revoke | SessionWrite
 
 
 class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
-    """A write with the leader's timestamp, by which leases and sessions expire (see `lease_clock`).
+    """A write with the leader's timestamp. These timestamps decide when leases and sessions expire (see `lease_clock`).
 
-    Without a write, it only expires the leases and sessions that are due.
+    If `write` is None, the command only expires the leases and sessions that are due.
 
     A time-dependent write that is not wrapped in `Stamped` uses the latest applied timestamp.
     """

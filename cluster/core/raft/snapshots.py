@@ -1,8 +1,9 @@
-"""Log compaction, and installation of a snapshot received from the leader (§7, thesis chapter 5).
+"""Log compaction, and installation of a snapshot received from the leader (Raft paper §7, thesis chapter 5).
 
 Invariants:
 - A snapshot covers only committed and applied entries.
-- Compaction retains `snapshot_trailing` entries before the snapshot's end for slightly lagging followers.
+- Compaction keeps the last few entries that the snapshot covers (the `snapshot_trailing` setting), so that a slightly
+  lagging follower can catch up from the log.
 - A follower acknowledges a snapshot once it is durable. A partially received snapshot has no effect.
 - Installing a snapshot never lowers the commit index.
 """
@@ -36,7 +37,10 @@ def on_compact(state: RaftState, input: Compact, now: Micros) -> None:
 
 
 def on_install_snapshot(state: RaftState, leader: NodeId, message: InstallSnapshot, now: Micros) -> None:
-    """Handle a snapshot chunk or a progress request from the leader, and install the snapshot once it is complete."""
+    """Buffer a snapshot chunk from the leader, and install the snapshot once it is complete.
+
+    A message without data only asks how many bytes this follower has received.
+    """
     record_leader_contact(state, leader, now)
     if message.index > state.commit and state.log.matches(message.index, message.last_term):
         state.commit = message.index  # by log matching, the local log already has all of these committed entries

@@ -1,4 +1,4 @@
-"""Marks a process with a number that its descendants inherit, which identifies them even after they become daemons.
+"""Marks a process with a number that its descendants inherit, so that they can be found even after they daemonize.
 
 On Linux, the mark is stored as the soft limit on file locks, which the kernel has not enforced since version 2.4.
 
@@ -47,9 +47,10 @@ def inherited_mark_variables() -> dict[str, str]:
 
 
 def read_process_mark(process: ProcessEntry) -> int:
-    """Return a process's mark. An unmarked process yields 0 or, on Linux, its real limit on file locks.
+    """Return a process's mark. For an unmarked process, return 0 or, on Linux, its real limit on file locks.
 
-    On macOS, reading a mark is slow, so it is done only for orphans (children of PID 1). Other processes yield 0.
+    On macOS, reading a mark is slow, so it is done only for orphans (children of PID 1). For any other process, the
+    result is 0.
     """
     if IS_LINUX:
         return _read_lock_limit(process.pid)

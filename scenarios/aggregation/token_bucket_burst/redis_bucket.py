@@ -3,7 +3,8 @@
 Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
 service.
 
-One script refills the bucket and takes tokens atomically. It uses the caller's timestamp or the Redis clock.
+A Lua script refills a bucket and takes tokens atomically. It computes the refill from either the caller's timestamp or
+the Redis clock.
 """
 
 from __future__ import annotations
@@ -16,8 +17,8 @@ from scenarios.aggregation.token_bucket_burst.bucket import BucketConfig
 if TYPE_CHECKING:
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-# ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the token count before taking, as
-# a string because Redis truncates Lua numbers to integers.
+# ARGV: capacity, ms per token, current time in ms ('TIME' selects the Redis clock), tokens to take.
+# Returns the bucket's previous token count. The count is a string because Redis truncates Lua numbers to integers.
 TAKE_TOKENS_SCRIPT = """
 local capacity, token_ms, now = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 if not now then
@@ -36,7 +37,7 @@ return string.format('%.17g', tokens)
 
 
 class RedisBuckets:
-    """One token bucket per user in Redis. `uses_server_clock` returns whether to refill by the Redis clock."""
+    """One token bucket per user in Redis. Refills use the Redis clock if `uses_server_clock()` is true."""
 
     def __init__(
         self,

@@ -51,7 +51,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case starts from the settings that reproduce the incident, or, with base="canonical", from those that fix it.
 METAMORPHIC = (
     MetamorphicCase(
         name="edits displayed only after acknowledgment",

@@ -22,7 +22,7 @@ def describe_evidence(log: DrillLog) -> str:
 
 
 def describe_key_signal(spec: IncidentSpec) -> str:
-    """Return the observation that identifies the root cause as a sentence, or "" if the spec has none."""
+    """Return a sentence about the observation that reveals the root cause, or "" if the spec has none."""
     signal = " ".join(spec.drill.key_evidence.split()).removesuffix(".")
     return f"Key signal: {signal}." if signal else ""
 

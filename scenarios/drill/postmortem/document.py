@@ -57,7 +57,7 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
 
 
 def render_timeline(drill: SavedDrill, spec: IncidentSpec) -> str:
-    """Render the timeline of a drill as a Markdown document. Unlike the post-mortem's, it lists every action."""
+    """Render the timeline of a drill as a Markdown document. It lists every action; the post-mortem does not."""
     sections: dict[str, Section] = {
         "Participants": _participants_section,
         "Events": partial(_timeline_section, complete=True),
@@ -285,7 +285,8 @@ def _root_cause_section(facts: IncidentFacts) -> Iterator[str]:
 def _describe_detail(facts: IncidentFacts) -> str:
     """Answer the drill's detail question, which asks for a fact from the logs, such as the affected node.
 
-    If the answer differs between batches (runs of the service's workload), give that of the first one.
+    A drill runs the service's workload several times, in *batches*. If the answer differs between the batches that the
+    incident affected, give the answer for the first of them.
     """
     question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
     batches = [batch for batch in facts.log.batches if batch.affected and batch.truth.details]

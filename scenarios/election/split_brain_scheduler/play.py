@@ -1,6 +1,6 @@
 """The workload and the metamorphic test cases of the split-brain-scheduler incident.
 
-In this incident, two schedulers lead during a partition and send the same email.
+In this incident, two schedulers both act as leader during a partition, and send the same email.
 
 Workload: one email per second and a newsletter.
 
@@ -40,7 +40,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident.
 METAMORPHIC = (
     MetamorphicCase(
         name="Raft lock without fencing",

@@ -3,7 +3,8 @@
 Runs as the process `seen` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
 filter is saturated.
 
-This process is the same in both variants. `claim` checks and adds URLs atomically, so a URL is new to only one crawler.
+This process is the same with and without the incident's fix. Its `claim` RPC checks and adds URLs atomically, so a URL
+is new to only one crawler.
 """
 
 from __future__ import annotations

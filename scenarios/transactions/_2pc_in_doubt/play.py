@@ -17,7 +17,7 @@ from typing import Any
 from scenarios.metamorphic import MetamorphicCase
 
 ACCOUNTS_PER_BANK = 10
-ROUNDS = 46  # ten transfers each: five between the banks and five within one bank
+ROUNDS = 46  # each round has ten transfers: five between the banks and five within one bank
 CROSS_BANK_TRANSFERS_PER_ROUND = 5  # also the number that the coordinator's crash leaves in doubt
 _CENTS_MAX = 100
 _OVERDRAFT_CENTS = 1_000_000  # more than any account holds
@@ -27,8 +27,8 @@ _UNKNOWN_ACCOUNT = 99
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return transfers from bank A to bank B in sending order, each followed by a transfer within one bank.
 
-    Each consecutive group of five cross-bank transfers uses distinct accounts, so five can be in doubt at once. One in
-    twenty is invalid, because of insufficient funds or an unknown account.
+    Each consecutive group of five cross-bank transfers uses distinct accounts, so five can be in doubt at once. One
+    cross-bank transfer in twenty is invalid, because of insufficient funds or an unknown account.
     """
     transfers = []
     for number, (source, target) in zip(
@@ -60,7 +60,7 @@ def _account_pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
         yield from ((f"A{source}", f"B{target}") for source, target in zip(sources, targets, strict=True))
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case starts from the settings that reproduce the incident, or, with base="canonical", from those that fix it.
 METAMORPHIC = (
     MetamorphicCase(
         name="saga instead of 2PC",

@@ -1,4 +1,4 @@
-"""`PollingTimeline`: keeps the sequence diagram of a running lab up to date, without freezing the lab.
+"""`PollingTimeline`: keeps the sequence diagram of a lab (a local cluster) up to date while the lab keeps running.
 
 The diagram draws a *trace*: the lab's messages and events in time order, numbered as *steps*. A subclass builds the
 trace: `BuiltinLabTimeline` for the built-in nodes, and `UserNodeTimeline` for user-supplied nodes.

@@ -1,6 +1,7 @@
 """Handles the user's input on the lab screens: sends commands, opens prompts and moves the selection.
 
-For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab.
+For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab,
+which is the running local cluster.
 
 Invariants:
 - Sending a command does not change the displayed cluster state. Only events from the lab do.
@@ -262,7 +263,7 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def handle_escape(self) -> bool:
-        """Handle the escape key by unmarking all nodes. Return whether the key was handled."""
+        """Handle the escape key by clearing the user's multi-node selection. Return whether the key was handled."""
         # Escape first exits zoom and clears the filter. The shell handles both.
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked_nodes:
             return False

@@ -137,7 +137,7 @@ def generate_concurrent_history(operation_count: int, seed: int) -> str:
 
 
 def with_late_stale_read(history: str) -> str:
-    """Corrupt a register history, so that a read near the end returns the long-overwritten first write."""
+    """Corrupt a register history, so that a read near the end returns the stale value of the first write."""
     lines = history.splitlines(keepends=True)
     old = next(record["value"] for line in lines if (record := msgspec.json.decode(line))["f"] == "write")
     for number in range(len(lines) * 99 // 100, len(lines)):

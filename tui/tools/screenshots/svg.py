@@ -2,7 +2,7 @@
 
 Invariants:
 - The only font is DejaVu Sans Mono, which has all of the dashboard's glyphs at one width. No web font is fetched.
-- Cells have the font's proportions, so that borders and bars join without gaps or stretching.
+- Character cells have the font's proportions, so that borders and bars join without gaps or stretching.
 - Development packages are imported on first use, and a missing one gives a one-line error.
 """
 

@@ -1,4 +1,7 @@
-"""`MemberHandle`: one browser console's access to a team drill, restricted to what the member's role allows."""
+"""`MemberHandle`: the interface through which a team member's browser takes part in a shared on-call drill.
+
+The member's role, such as incident commander, determines which commands are allowed.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,11 @@ class MemberHandle(DrillHandle):
     """Performs commands in the name of `member`. It can neither start a drill nor write a file.
 
     Attributes:
-        on_loaded: Called when `search` or `load_batch` has finished. Their results appear only in this console.
+        on_loaded: Called when a log search (`search`) or the loading of an older log (`load_batch`) has finished. The
+            results appear only in this member's browser.
     """
 
-    # A search waits this long for further typing. This avoids needless work in the search thread, which consoles share.
+    # A search waits this long for further typing. This avoids needless work in the search thread, which members share.
     SEARCH_DELAY_S = 0.3
 
     def __init__(self, shared: SharedDrill, member: Member) -> None:

@@ -66,7 +66,7 @@ def truncate_at_clause(text: str, max_width: int) -> str:
 
 
 def fit(rows: Sequence[Iterable[Span]], width: int, height: int, *, ascii: bool = False) -> list[Row]:
-    """Limit rows to `height` and clip them to `width`, as every pane must. `ascii` translates their glyphs."""
+    """Keep the first `height` rows and clip them to `width`, as every pane must. `ascii` converts glyphs to ASCII."""
     shown = [clip(row, width) for row in rows[: max(0, height)]]
     if not ascii:
         return shown

@@ -1,6 +1,6 @@
 """The narration line of the on-call console: suggests the trainee's next step, using only what the console shows.
 
-A page is an alert sent to the trainee. A batch is one run of the service's workload.
+A *page* is an alert sent to the trainee. A *batch* is one run of the service's workload, which the drill repeats.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
 
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
-    """Explain that a letter only selects a root cause and that enter submits it."""
+    """Return the advice for the diagnosis dialog: a letter key selects a root cause, and the enter key submits it."""
     if state.dialog_index == NO_SELECTION:
         return (
             f"Press a letter from A to {CHOICE_LETTERS[len(view.root_causes) - 1]} to select a root cause, then enter."

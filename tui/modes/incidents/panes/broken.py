@@ -1,4 +1,4 @@
-"""The pane that shows the run of an incident's broken variant. `run_panel` draws it."""
+"""The pane for the broken run: the run whose settings reproduce the incident. The module `run_panel` draws it."""
 
 from __future__ import annotations
 

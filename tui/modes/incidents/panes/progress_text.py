@@ -1,6 +1,8 @@
 """Describes an incident run in progress in one sentence, such as "Broken run: w1 is paused for 1.2 s of 2.5 s".
 
-An active fault takes precedence. Otherwise, the sentence says what the user did last or what to watch for.
+If a fault is active, the sentence describes it. Otherwise, it says what the user did last or what to watch for.
+
+`variant` names the run's set of settings. The "broken" variant reproduces the incident.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the te
 def describe_progress(view: IncidentView, variant: str, run: RunView, *, at_onset: bool = False) -> Sentence:
     """Describe what is happening in a run.
 
-    Set `at_onset` to describe a fault that has just begun by its planned duration, without the time elapsed.
+    With `at_onset`, a fault that has just begun shows only its planned duration: "for 2.5 s", not "for 0.1 s of 2.5 s".
     """
     name = variant_name(variant)
     if not run.workload_start_ns:

@@ -122,7 +122,7 @@ def group_lines(lines: Iterable[LogLine], *, is_large_cluster: bool = False) -> 
     return _group_cached(tuple(lines), is_large_cluster)
 
 
-# Most frames have an unchanged log, and hashing it costs about 1% of grouping it.
+# The log rarely changes between repaints, and hashing it for the cache takes about 1% of the time of grouping it.
 @lru_cache(maxsize=3)
 def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[LineGroup, ...]:
     builders: list[_GroupBuilder] = []

@@ -1,7 +1,8 @@
 """Classifies and completes the command lines that the user types on the message timeline.
 
-A line is either a command for the lab or a query about the trace, which is the history of messages and events. The
-parameter `branch` holds the trace that the timeline shows.
+A line is either a command or a query. A command, such as `drop`, acts on the lab (the running cluster). A query, such
+as `find`, only reads the trace: the history of messages and events. The parameter `branch` holds the trace that the
+timeline shows.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ def complete_query(text: str, branch: Branch) -> list[str]:
 
 
 def complete_message_type(text: str, branch: Branch) -> list[str]:
-    """Complete the type in `hold TYPE` or `break on TYPE` with the types seen so far."""
+    """Complete the message type in the command `hold TYPE` or `break on TYPE`, from the types in the trace."""
     stem, _, last = text.rpartition(" ")
     if stem.lower().split() not in (["hold"], ["break", "on"]):
         return []

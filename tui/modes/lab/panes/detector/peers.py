@@ -1,6 +1,7 @@
-"""The PEERS pane beside the φ chart, which lists one node's current suspicion level (φ) for every other node.
+"""The PEERS pane, which lists one node's current suspicion level (φ) for every other node.
 
-That node is called the observer. Below the list are its heartbeat statistics for the peer that the chart shows.
+That node is called the observer. The chart beside the pane plots φ for one selected peer. Below the list, the pane
+shows the observer's statistics on that peer's heartbeats.
 """
 
 from __future__ import annotations
