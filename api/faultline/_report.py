@@ -1,4 +1,4 @@
-"""The report of a finished lab."""
+"""The report of a finished lab (a local cluster under test): its check results, violations and operation counts."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ class Report(BaseReport):
 
     Attributes:
         linearizable: Whether the workload's history is linearizable. None if that was not checked or not decided.
-        witness: In a lab that runs a user's program or servers, the operations that prove a violation, as text.
-        leaders: The node of each leader election, in order.
+        witness: The operations that prove a violation, as text. Set only if the user supplied the lab's nodes.
+        leaders: The winner of each leader election, in order.
     """
 
     linearizable: bool | None

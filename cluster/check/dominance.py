@@ -4,7 +4,7 @@ A *configuration* is one way to linearize the history so far: the register's val
 already taken effect. Configuration A *dominates* B if A allows every continuation of the history that B allows, which
 makes B redundant.
 
-For example, suppose that both hold the same value, but only B has linearized a write with an unknown outcome. A
+For example, suppose that A and B hold the same value, but only B has linearized a write with an unknown outcome. A
 dominates B, because A can still linearize that write, or never do so.
 """
 

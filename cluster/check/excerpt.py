@@ -7,7 +7,8 @@ Such a part is an *excerpt*. It assumes nothing about the operations before it, 
 The exception is an excerpt that starts at the beginning of the history, which keeps the history's initial values.
 
 A *mutation* is a write, compare-and-set or append. A mutation is *indeterminate* if its outcome is unknown: it may
-take effect at any time, or never. One that was in progress when the excerpt began is treated as indeterminate.
+take effect at any time, or never. An excerpt also treats a mutation as indeterminate if it was still in progress when
+the excerpt began.
 
 A read *observes* the value that it returns, and a compare-and-set (CAS) observes the value that it expects.
 
@@ -33,8 +34,10 @@ from cluster.check.violation import OK, UNKNOWN
 _BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `BudgetedChecker`
 _STEPS_PER_CHECK_MAX = 2_000  # the limit on the steps of one depth-first search
 _PRECEDING_OPERATIONS_KEPT = 200  # see `drop_older_operations`
-_MISSED_MUTATIONS_MAX = 8  # how many mutations `prove_stale_read` tests as the one that a read missed
-_INDETERMINATE_MAX = 8  # the most indeterminate operations for which `RegisterChecker` is tried before a search
+_MISSED_MUTATIONS_MAX = 8  # `prove_stale_read` tries at most this many candidates for the mutation that a read missed
+# An excerpt with at most this many indeterminate operations goes to `RegisterChecker` first. The depth-first search
+# runs only if that checker cannot decide.
+_INDETERMINATE_MAX = 8
 
 
 class Excerpt(msgspec.Struct, frozen=True):

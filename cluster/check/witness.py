@@ -2,7 +2,7 @@
 
 For example, the witness of a stale read in a long history may be just "write 1, write 2, read 1". The operation that
 cannot be linearized, here the read, is the *culprit*. `build_witness` works in three steps:
-1. Take ever longer excerpts from the end of the history, until one is not linearizable by itself.
+1. Take ever longer *excerpts* (suffixes of the history), until one is not linearizable by itself.
 2. Remove operations from that excerpt for as long as it stays non-linearizable.
 3. Annotate each successful read or compare-and-set (CAS) with the values that it could have *observed*, that is,
    returned or expected.
@@ -36,7 +36,7 @@ from cluster.check.search import SearchLimitExceeded
 from cluster.check.witness_values import find_possible_values, find_value_before
 
 _UNPROVEN_CONTEXT_OPERATIONS = 8  # the operations shown before the culprit in an unproven witness
-_EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)  # how many operations before the culprit each excerpt starts
+_EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)  # operations before the culprit, in each successive excerpt
 
 
 class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
@@ -139,7 +139,7 @@ def _build_witness_operation(
 def _find_witness_operations(
     violation: KeyViolation, history: Sequence[Operation], culprit: Operation
 ) -> list[Operation] | None:
-    """Return a few operations that are not linearizable by themselves, or None if the budget yields none."""
+    """Return a few operations that are not linearizable by themselves, or None if none are found within the budget."""
     at = next(index for index, o in enumerate(history) if o is culprit)
     if not violation.has_appends and culprit.outcome == "ok":
         excerpt = prove_stale_read(history, at, violation.initial_values)

@@ -1,7 +1,7 @@
-"""Defines which targets and settings an operator's command may name in each kind of lab.
+"""Defines which targets and settings an operator's command may name in each kind of lab (local test cluster).
 
 A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. The command syntax is always the same,
-but labs accept different targets and settings. Each such variant is a `Dialect`:
+but the valid targets and settings differ. A `Dialect` lists them for one kind of lab:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
 - `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a *server file*. It also accepts the

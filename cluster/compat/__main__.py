@@ -2,8 +2,8 @@
 
 The table (`cluster.compat.table`) lists renamed class members and keyword arguments. Each entry has a *key* that gives
 the name as it was released, such as "cluster.backends.redis.client:RedisClient.follow". The class or function may have
-moved since then. The index groups the entries by the module that defines it today, so that `patches` can add the old
-names when that module is imported.
+moved since then. The index groups the entries by the module that defines it today, so that `cluster.compat.patches` can
+add the old names when that module is imported.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ def _locate_member(key: str) -> tuple[str, str]:
 
 
 def _has_adapter(key: str, call: table.Call) -> bool:
-    """Return whether `resolver` handles this entry itself, with a wrapper (*adapter*) that converts old calls."""
+    """Return whether the entry's old name resolves to a wrapper (*adapter*) that converts old calls."""
     module, _, name = key.partition(":")
     is_old_name = key in table.NAMES or isinstance(import_module(module), MovedModule)
     return is_old_name and "." not in name and not can_patch_constructor(_resolve_current(key), call)

@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId, Rng
 
 NEMESIS_KINDS = ("partition", "pause", "kill")
-# If there are more possible sets of peers than this, `Nemesis` picks one at random instead of using each in turn.
+# A partition isolates one node together with a set of its peers. If there are more possible sets than this, `Nemesis`
+# picks one at random instead of using each in turn.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
 

@@ -6,8 +6,8 @@ On a TCP connection, the accepting side sends `Challenge`, and the connecting si
 side then sends `Accepted` or closes the connection. Unix sockets are in a directory with mode 0700 and skip the
 handshake.
 
-The *secret* is a key that all processes of one lab share. A node's *epoch* increases each time its process starts.
-Key-value clients have no epoch, and send 0 in that field.
+The *secret* is a key that all processes of one lab (a local cluster) share. A node's *epoch* increases each time its
+process starts. Key-value clients have no epoch, and send 0 in that field.
 
 Invariants:
 - Input is untrusted. Malformed, oversized or unsigned data raises `ProtocolError` and no other exception.
@@ -106,7 +106,7 @@ def encode_event_frames(events: tuple[Event, ...]) -> list[bytes]:
 
 
 def encode_history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
-    """Encode history lines in order as one `HistoryBatch` frame, or as several if one would be too large."""
+    """Encode client operation records in order as one `HistoryBatch` frame, or as several if one would be too large."""
     return _encode_in_frames(lambda batch: HistoryBatch(batch, ()), lines)
 
 

@@ -1,7 +1,8 @@
 """The supervisor's connections to its nodes, which carry commands and control state to them and telemetry back.
 
-The *control state* is the fault plan (the active link, clock and disk faults), the protocol policies, the nodes'
-addresses, the breakpoints, and whether the nodes trace their inputs for the debugger.
+The supervisor is the process that manages a lab (a local cluster). The *control state* is the fault plan (the active
+link, clock and disk faults), the protocol policies, the nodes' addresses, the breakpoints, and whether the nodes trace
+their inputs for the debugger.
 
 Invariants:
 - A node that connects late receives the current control state.
@@ -167,7 +168,7 @@ class ConnectedNodes:
         self._broadcast(SetRaftPolicy(raft))
 
     def tune_connected(self, policy: Policy, attributes: tuple[str, ...]) -> None:
-        """Change the named gossip and detector `attributes` of the connected nodes to their values in `policy`."""
+        """Send the connected nodes new values from `policy` for the gossip and detector settings in `attributes`."""
         self._broadcast(SetTuning(policy.gossip, policy.detect, attributes))
 
     def set_tuning_on_connect(self, policy: Policy) -> None:
@@ -228,6 +229,9 @@ class ConnectedNodes:
         return connection is not None
 
     async def request(self, node: NodeId, verb: str, argument: str, timeout_s: float) -> NodeResponse | None:
-        """Send a command and return the response, or None if the node is not connected or times out in lab time."""
+        """Send a command and return the response, or None if the node is not connected or does not respond in time.
+
+        `timeout_s` is measured on the lab's clock, which the user can freeze.
+        """
         connection = self._connections.get(node)
         return None if connection is None else await connection.request(verb, argument, self._clock, timeout_s)

@@ -29,7 +29,7 @@ from cluster.telemetry.script.results import LineResult
 
 # The number of failing seeds to keep. More would only be repetitive.
 FAILURES_MAX = 100
-# Shrinking costs hundreds of runs, so only the first failures of each checker are shrunk.
+# Shrinking costs hundreds of runs, so only this many failures are shrunk for each checker that fails.
 SHRUNK_FAILURES_PER_CHECKER = 1
 
 

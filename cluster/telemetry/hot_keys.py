@@ -1,8 +1,8 @@
 """Builds and parses the names of hot keys: the few keys that all workload clients share, checked for linearizability.
 
-A name is `RUN/GENERATION/kNUMBER`. Clients periodically switch to a fresh set of keys, called a *generation*.
-`GENERATION` is the second, on the machine's monotonic clock, at which the set came into use, so all clients switch
-together. No set is used for longer than `GENERATION_S_MAX`.
+A name is `RUN/GENERATION/kNUMBER`, where `RUN` is a short ID of the cluster run. Clients periodically switch to a fresh
+set of keys, called a *generation*. `GENERATION` is the second, on the machine's monotonic clock, at which the set came
+into use, so all clients switch together. No set is used for longer than `GENERATION_S_MAX`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds the JSON report of a *headless* run, which is a lab without a dashboard, from the lab's events.
+"""Builds the JSON report of a *headless* run, a lab (local cluster) with no dashboard, from the lab's events.
 
 The report lists the faults, suspicions, check results and script results. For example, after `crash leader` it shows
 when the fault began, which nodes suspected the leader and when a new leader was elected.
@@ -134,7 +134,10 @@ class Reporter:
                 pass
 
     def _record_fault(self, event: e.FaultBegan) -> None:
-        """Record a new fault, or the targets that a known fault no longer affects."""
+        """Record a fault.
+
+        The event is sent again when a fault stops affecting some of its nodes. Record the end time for those nodes.
+        """
         record = self._faults.setdefault(event.id, _FaultRecord(event))
         for node in record.began.targets:
             if node not in event.targets:

@@ -181,7 +181,7 @@ class KeyValueClient:
 class Lease:
     """A granted lease, and the deadline until which its holder may rely on it.
 
-    The TTL counts from when the last renewal was sent, so the holder stops before the store expires the lease.
+    The TTL counts from when the last renewal was sent, so this deadline passes before the store expires the lease.
     """
 
     def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, valid_until_us: Micros) -> None:
@@ -196,7 +196,7 @@ class Lease:
         return max(0, self._valid_until_us - now_us())
 
     async def keep_alive(self) -> None:
-        """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` when the holder must stop."""
+        """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` if it expires or no longer exists."""
         while True:
             await asyncio.sleep(min(self._ttl_us // 3, self.remaining_us) / 1e6)
             sent_us = now_us()

@@ -1,7 +1,8 @@
 """Lists incidents and loads them by slug, their unique name: for example, `load_incident("stale-lock-holder")`.
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`). It
-is either built in, or a *pack* that the user keeps outside the installation.
+is either built in, or a *pack* that the user keeps outside the installation. *Registering* a pack's directory makes the
+pack available by slug and allows its code to run.
 
 Invariants:
 - The workload module and the oracle are found by directory name; no incident is hard-coded here.
@@ -9,7 +10,7 @@ Invariants:
 - Loading a built-in incident reads no other incident's spec, and a process parses each spec text once.
 - Listing incidents runs no pack code.
 - Loading by slug never registers a pack, so a slug from an untrusted result file cannot run unknown code.
-- Packs never change which incident a number selects, or which one a training drill picks at random.
+- Packs never change the numbers of the built-in incidents, or which incident an on-call drill picks at random.
 """
 
 from __future__ import annotations
@@ -75,7 +76,7 @@ class SpecScan(msgspec.Struct, frozen=True):
 
 
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
-    """Return an entry for every built-in incident, implemented or not, followed by the packs."""
+    """Return an entry for every built-in incident, even one without a valid spec, followed by the packs."""
     scan = scan or scan_specs()
     return [_build_entry(row, scan) for row in load_incident_summaries()] + list(scan.packs)
 

@@ -1,6 +1,9 @@
 """Builds the spec, plan and session (`DrillSession`) of an on-call drill.
 
 There are two kinds of drill: an incident from the catalog, and the lab drill, a fault in a five-node Raft cluster.
+
+The *spec* describes the incident. The *plan* holds the choices made for one seed, such as the candidate root causes
+that the trainee sees. The *session* runs the drill.
 """
 
 from __future__ import annotations

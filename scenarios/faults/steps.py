@@ -16,7 +16,8 @@ from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
 from scenarios.spec.settings import condition_holds
 
-MANUAL_INDEX = -1  # manual steps count down from this index, and the log shows this one for all of them
+# Each manual step has its own index below this value. The fault log records this value for all of them.
+MANUAL_INDEX = -1
 
 
 class FaultStep(msgspec.Struct, frozen=True, eq=False):
@@ -27,7 +28,8 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
         trigger: The event in a process that starts the fault. None if it starts at `at_ms` or on the user's command.
         at_ms: The start time, counted from the start of the workload; None if the step is not timed.
         after_ms: The delay between the triggering event and the fault.
-        duration_ms: The fault's duration or delay, as in `Fault`; None for no time limit.
+        duration_ms: How long the fault lasts; None for no time limit. For a `delay` or `hold_response` fault, it is
+            instead the delay of each operation.
         delay_ms, jitter_ms: The latency and jitter that a latency fault adds to its links.
         skew_ms: The wall clock offset of a skew fault.
     """

@@ -25,7 +25,8 @@ class RunPlan(msgspec.Struct, frozen=True):
     Attributes:
         spec: The incident spec, without the processes, links and faults that the options disable.
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
-        failpoints: The failpoints at which the user may inject a fault, such as "pay.before_charge@w1".
+        failpoints: The places in the code at which the user may inject a fault, as "NAME@PROCESS". An example is
+            "pay.before_charge@w1".
         waits_for_go: Whether the workload starts only when the UI sends the command `START_WORKLOAD`.
     """
 
@@ -43,7 +44,7 @@ class RunPlan(msgspec.Struct, frozen=True):
 
     @property
     def is_changed(self) -> bool:
-        """Whether the settings, faults or workload may differ from those of the plain broken or fixed variant."""
+        """Whether the settings, faults or workload may differ from the incident's broken or fixed defaults."""
         has_other_settings = self.params.settings != self.spec.variant_settings(self.options.variant)
         return bool(self.options.without) or self.options.is_manual or has_other_settings
 

@@ -22,11 +22,12 @@ class ProcessSpec(SpecTable, frozen=True):
     Attributes:
         app: The module that the process runs, relative to `scenarios`. An incident that is not built in names a module
             in its own directory instead.
-        count: Start this many numbered copies: `n` with 50 gives `n1` to `n50`. 0 starts one, without a number.
+        count: The number of copies to start. For example, the name `n` with a count of 50 gives `n1` to `n50`. A count
+            of 0 starts one process, whose name has no number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
             in `_ms` are multiplied by the time scale.
-        baseline_args: Overrides of `args` for a run without faults (TOML key "calm"). They are needed if load or data
-            growth, rather than a fault, causes the incident.
+        baseline_args: Overrides of `args` for a run without faults. Users write this key as `calm`. The overrides are
+            needed if load or data growth, rather than a fault, causes the incident.
         client: Whether it is a client. The run ends when all clients have finished.
         editor: Whether the user can send text to it with the `type` command.
         start_on: The trace event that starts the process, as "trace:EVENT@PROCESS". By default, the process starts
@@ -96,7 +97,8 @@ def proc_errors(
     Args:
         allowed_values: The values of each setting.
         live_settings: The names of the settings that can be changed during a run.
-        has_proxies: Whether the spec has `[[link]]` tables. If so, the proxies' names (x1, x2, …) are reserved.
+        has_proxies: Whether the spec has `[[link]]` tables. Links run through proxy processes, whose names (x1, x2, …)
+            are then reserved.
     """
     processes: dict[str, int] = {}  # name -> the first entry that has it
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}

@@ -1,4 +1,4 @@
-"""Computes the topology of a ring store: data centers, racks, tokens, seeds and restart order.
+"""Computes the topology of a Cassandra-style ring store: data centers, racks, tokens, seeds and restart order.
 
 A token is a node's position on the hash ring, and a seed is a node that a restarted node must reach before it serves.
 Tokens are evenly spaced and alternate between data centers and racks, so that each node owns a similar share.
@@ -13,9 +13,9 @@ import msgspec
 from cluster.core.ringstore.ring import MemberStatus, RingEntry, even_tokens
 from cluster.core.types import NodeId
 
-# Values of the spec's `policy.seeds`: no seed is needed, or the seed is looked up in a key-value store.
-SEEDS_NONE = "none"
-SEEDS_FROM_REGISTRY = "registry"
+# Special values of `policy.seeds` in an incident's spec.
+SEEDS_NONE = "none"  # a restarted node needs no seed
+SEEDS_FROM_REGISTRY = "registry"  # a restarted node looks the seed up in a key-value store
 
 
 class Layout(msgspec.Struct, frozen=True):
@@ -33,7 +33,11 @@ class Layout(msgspec.Struct, frozen=True):
 
 
 def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Mapping[str, str]) -> Layout:
-    """Assign nodes, in order, to the data centers `dcs` and their racks. `policy_fields` must already be validated."""
+    """Assign nodes, in order, to the data centers `dcs` and their racks.
+
+    `policy_fields` is the spec's `policy` table, already validated. Its keys `racks`, `tokens`, `seeds` and `order`
+    affect the layout.
+    """
     per_dc = -(-len(nodes) // len(dcs))
     racks = int(policy_fields.get("racks", per_dc))
     per_rack = -(-per_dc // racks)

@@ -3,7 +3,8 @@
 For example, `why role leader` lists the votes that the new leader received, and then the election timeout that started
 its campaign. Each `Claim` is one line of that output.
 
-A `Turn` is one node's handling of one input, and a `Gap` is a period that is missing from a node's trace.
+The causes come from the run's trace, which is a series of *turns*. In each `Turn`, one node handles one input, such as
+a message or a timer. A `Gap` is a period that is missing from a node's trace.
 """
 
 from __future__ import annotations
@@ -49,10 +50,10 @@ def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
 
 
 def find_turn_that_deferred(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-    """Find the turn that decided on a message which was sent only later, in `sending_turn`.
+    """Find the turn in which a node decided to send a delayed message. The message left the node in `sending_turn`.
 
-    A vote request, vote or acknowledgement can wait for a disk write, and a TimeoutNow can follow its `transfer`
-    command with a delay. Return None for all other messages.
+    A vote request, vote or acknowledgement can be delayed by a disk write. A TimeoutNow can be sent some time after the
+    operator's `transfer` command, which requests a leadership transfer. Return None for all other messages.
     """
     if isinstance(sent.message, TimeoutNow):
         return _find_transfer_command(trace, sent, sending_turn) or sending_turn

@@ -2,8 +2,8 @@
 
 A *configuration* is a cluster membership, stored as a log entry. There are two rules:
 - Every quorum of a configuration shares a node with every quorum of the next one.
-- A leader commits one configuration before it appends the next. Otherwise a later leader might lack both, and use an
-  older configuration whose quorums need not overlap with those of the newest.
+- A leader commits one configuration before it appends the next. Otherwise a later leader might have neither entry in
+  its log. It would use an older configuration, whose quorums need not overlap with those of the newest.
 
 Each leader reports its configurations in order. The check compares consecutive reports of one leader in one term.
 """
@@ -58,8 +58,8 @@ class QuorumOverlap(Monitor):
 def quorums_intersect(first: Membership, second: Membership) -> bool:
     """Return whether every quorum of `first` shares a node with every quorum of `second`.
 
-    A quorum of a joint configuration has a majority of both the old and the new voters, so it is sufficient that one
-    of these two voter sets guarantees the overlap.
+    A joint configuration has two voter sets, old and new, and a quorum needs a majority of each. It is therefore enough
+    that the majorities of one voter set of `first` overlap those of one voter set of `second`.
     """
     return any(
         _majorities_intersect(set(half), set(second_half))

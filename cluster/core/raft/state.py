@@ -302,5 +302,5 @@ class RaftState:
         return VoteReason(VoteRule.LEADER_LEASE, node=self.leader, age_ms=age_ms)
 
     def _is_leadership_confirmed(self) -> bool:
-        """Return whether a quorum has acknowledged a broadcast since this leader's election or its last pause."""
+        """Return whether a quorum has acknowledged a broadcast since this leader was elected or last unpaused."""
         return self.quorum_seq() >= self.confirm_seq

@@ -1,4 +1,4 @@
-"""The origin server behind the CDN edge. It is the same in both variants.
+"""The origin server behind the CDN edge. It is the same in the incident's broken and fixed variants.
 
 Runs as the process `origin` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits
 ordinary visitors.

@@ -56,7 +56,10 @@ class ServerSession:
 
     @property
     def is_editing_blocked(self) -> bool:
-        """Whether typing must wait: while the document loads, or for an acknowledgement if `wait_ack` is on."""
+        """Whether typing must wait.
+
+        It waits while the document loads. With the setting `wait_ack=on`, it also waits until edits are acknowledged.
+        """
         return self._is_loading or (not self._policy.has_local_echo and self._client.has_unacked_edits)
 
     @property

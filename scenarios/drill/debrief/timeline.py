@@ -1,4 +1,4 @@
-"""Lists the events of a finished drill in time order: alerts, actions, results and releases."""
+"""Lists the events of a finished on-call drill in time order: alerts, actions, workload results and deployments."""
 
 from __future__ import annotations
 

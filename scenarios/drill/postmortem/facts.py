@@ -4,7 +4,7 @@ A drill runs the service's workload repeatedly, and each run is a batch. Each ba
 
     clean         It passed the correctness checks and served enough requests.
     impacted      It was not clean, because of the incident.
-    host-limited  It served too few requests despite a known fix, probably because the host was overloaded.
+    host-limited  It ran with a known fix but served too few requests, probably because the host was overloaded.
     unmeasured    It has no valid result.
 
 An incident ends in three steps. A change *mitigates* it, consecutive clean batches *confirm* the recovery, and the
@@ -70,11 +70,11 @@ class IncidentFacts:
         return not any(batch.began_s <= at_s <= batch.ended_s for at_s in disturbances_s)
 
     def seconds_from_page(self, at_s: float) -> int:
-        """Return the whole seconds from the page to a moment, or from the drill's start if no alert fired."""
+        """Return the whole seconds from the first alert to `at_s`, or from the drill's start if no alert fired."""
         return round(at_s - (self.page_s or 0.0))
 
     def format_time(self, at_s: float) -> str:
-        """Format a moment relative to the page: `T+1:05`, `T−0:03`."""
+        """Format a moment relative to the first alert: `T+1:05`, `T−0:03`."""
         offset_s = self.seconds_from_page(at_s)
         minutes, seconds = divmod(abs(offset_s), 60)
         return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
@@ -127,7 +127,7 @@ class IncidentFacts:
 
     @property
     def resolved_s(self) -> float | None:
-        """When the incident was closed: the responder had entered `resolve`, and the recovery was confirmed."""
+        """When the incident was closed: the trainee had entered `resolve`, and the recovery was confirmed."""
         request = last_action(self.log.actions, Verb.RESOLVE)
         if request is None or self.recovery_confirmed_s is None or not self.is_resolve_accepted(request):
             return None

@@ -3,8 +3,8 @@
 Runs as the processes `w1` to `w3` in the election-storm incident, in which a short election timeout causes endless Raft
 elections on a slow network.
 
-The client is the same in both variants; they differ in the cluster's election timeout, heartbeat interval and
-CheckQuorum.
+The client is the same in the incident's broken and fixed variants. The variants differ in the cluster's election
+timeout, heartbeat interval and CheckQuorum.
 
 Invariants:
 - It keeps sending requests during an outage. A write that times out is recorded with an unknown outcome.

@@ -3,7 +3,7 @@
 Runs as the process `fraud` in the stale-lock-holder incident, in which a paused payment worker charges orders after its
 locks have expired.
 
-This process is the same in both variants.
+This process is the same in the incident's broken and fixed variants.
 
 Process args: `check_ms` (the duration of a check).
 """

@@ -4,8 +4,8 @@ In this incident, QUORUM reads miss shopping carts that were written at consiste
 
 Workload: 90 carts, each written twice and read once.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the write and read
-consistency levels, hinted handoff and repair.
+A metamorphic case reruns the incident with other settings and predicts whether that run passes. The cases vary the
+write and read consistency levels, hinted handoff and repair.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"cart": name} for name in names]
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident (the broken variant), and overrides some of them.
 METAMORPHIC = (
     MetamorphicCase(
         name="write ONE, read ALL",

@@ -3,8 +3,8 @@
 Runs as the process `site` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
 filter is saturated.
 
-This process is the same in both variants. Its ledger (its file of side effects) is the access log, and every request is
-logged before the response is sent.
+This process is the same in the incident's broken and fixed variants. It writes every request to its access log (a
+`Ledger` file) before it responds.
 
 Process args: `pages` (the new pages, each with `url` and `high_value`).
 """

@@ -28,7 +28,7 @@ from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient
 from scenarios.record_writer import LineFile
 
 _RETRY_S = 0.05
-# A transfer's two parts: bank -> its `account` and the balance change in `cents`, which is negative for the debit.
+# A transfer's debit and credit, by bank name. Each has an `account` and an amount in `cents`, negative for the debit.
 Parts = dict[str, dict[str, Any]]
 
 

@@ -2,7 +2,8 @@
 
 The simulation or recording is the *run*, and its events are numbered as *steps*. A command such as `drop m906` creates
 a *branch*: an alternative continuation of a simulated run, here with one message dropped. After every change, the
-screen receives a new `DebugView` with the diagram rows of each branch and the output of the last command.
+screen receives a new `DebugView` with the output of the last command and, for each branch, the rows of a diagram of its
+events and messages.
 
 Invariants:
 - Commands and their output are the same as with `faultline debug --do`.

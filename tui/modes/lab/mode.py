@@ -1,4 +1,4 @@
-"""`LabMode`: registers the screens, panes, keys and legends of a live or replayed cluster with the shell."""
+"""`LabMode`: declares the dashboard's screens, panes, keys and help for a live or replayed cluster (a *lab*)."""
 
 from __future__ import annotations
 

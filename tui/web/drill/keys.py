@@ -11,7 +11,7 @@ from tui.state import UiState
 from tui.web.drill.view import TeamState
 
 HELP_TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.HELP_TOPICS}
-# The instructor's group in the footer: action names and their priorities. A narrow footer keeps the lowest numbers.
+# The instructor's actions in the footer, with their priorities. A narrow footer drops the highest numbers first.
 _INSTRUCTOR_KEYS = {
     "watch-responder": 0,
     "show-overview": 0,
@@ -118,7 +118,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the scopes whose actions are active, which depends on the open overlay, such as the help."""
+    """Return the names of the active key groups (*scopes*). They depend on which overlay, such as the help, is open."""
     state = ui.mode_state(TeamState)
     if state.overlay == "guide" and not state.has_started:
         return frozenset({"global", "rows", "waiting"})

@@ -1,6 +1,7 @@
 """Describes the result of an incident's finished runs, and suggests what to press next.
 
-For example: "The broken run had 10 violations. Press v to run both variants with the same seed."
+An incident has two *variants*: the broken one reproduces a failure, and the fixed one has settings that prevent it. A
+typical description is: "The broken run had 10 violations. Press v to run both variants with the same seed."
 
 A run is *inconclusive* (VACUOUS) if it lacks a precondition for passing or failing, for example because its fault was
 skipped. In a *manual run*, the user chose the faults.
@@ -23,7 +24,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import format_number, join_names
 
 UNMET_CONDITIONS_MAX = 2  # the most unmet preconditions to name for an inconclusive run; the rest are counted
-# The number of characters that fit in two rows of 80 columns. A longer narration may omit the violated rules.
+# The number of characters that fit in two rows of 80 columns. A longer text may omit the names of the failed checks.
 TWO_ROWS_LENGTH = 150
 
 
@@ -53,7 +54,7 @@ def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: Ui
 
 
 def _describe_pair(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
-    """Compare the results of two comparable runs, or return None if describing the broken run is enough."""
+    """Compare the broken and the fixed run of one seed, or return None if describing the broken run is enough."""
     if (broken.verdict, fixed.verdict) == ("FAIL", "PASS"):
         circumstances = "Under the same faults" if view.runs[BROKEN].faults else "With the same workload"
         message = f"{circumstances}, the broken run {_describe_result(broken)} and the fixed run passed."
@@ -157,13 +158,13 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
 
 
 def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
-    """Return the violated rules, most frequent first."""
+    """Return the names of the checks (rules) that the run violated, most frequent first."""
     by_count = sorted(outcome.violations.by_rule, key=lambda rule: -outcome.violations.by_rule[rule])
     return [rule_display_name(run.view_spec, rule) for rule in by_count]
 
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
-    """Name the settings that a failed run would also have needed to be fixed."""
+    """Name the settings that belong to the fix but that this failed run lacked."""
     if lacking := incident.missing_fix_settings(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."

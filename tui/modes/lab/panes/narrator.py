@@ -103,7 +103,11 @@ EFFECT_OF_TOLERANCE = (
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the sentence and its hint. In presentation mode, add any recent leader change."""
+    """Return the sentence and its hint.
+
+    In presentation mode, add any recent leader change. The status row normally shows that change, but in this mode it
+    shows the pressed keys.
+    """
     (text, style), hint = sentence_and_hint(view)
     if hint is not None and hint.dashboard_text and (hint.is_read_only or not ui.observer):
         text = f"{text} {hint.dashboard_text}"
@@ -171,7 +175,7 @@ def _first_matching_rule(view: ClusterView) -> tuple[Rule, Sentence]:
 
 
 def _narrate_violation(view: ClusterView) -> Sentence | None:
-    """Report a violated check, preferring lost writes."""
+    """Report a violated check. If there are several, the check for lost writes takes priority."""
     violated = sorted(
         (check for check in view.checks.values() if check.state == "violated"),
         key=lambda check: check.check_name != "acked",

@@ -61,7 +61,7 @@ class UserNodeLiveScreen(LabScreen):
         return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the node table one line per node, as far as the links still fit below it."""
+        """Give the node table one line per node, but leave room for the LINKS pane below it."""
         table_lines = item_count + _TABLE_FRAME_LINES
         upper_lines = (self.size.height - BARS_HEIGHT) * 3 // 5
         table = self.query_one("#nodes").styles

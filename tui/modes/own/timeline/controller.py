@@ -3,7 +3,7 @@
 The navigation keys are inherited from the debugger. This module adds the keys that intercept messages. For example, the
 user can *hold* all messages of one type, which stops their delivery, and then deliver, drop, delay or edit each one.
 
-A message is *waiting* if it is held, or if it is in flight while the lab is frozen.
+A message is *waiting* if it is held, or if it is in flight while the user has frozen the whole cluster (the *lab*).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUE
 
 
 class _UserNodeNavigator(DiagramNavigator):
-    """Adapts the jumps to causes and effects to nodes of which only the messages are known."""
+    """Jumps to a row's cause or effect using only messages, because a user-supplied node's state is not visible."""
 
     def go_to_cause(self) -> None:
         """Select the direct cause of the selected row."""
