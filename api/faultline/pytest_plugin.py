@@ -1,4 +1,6 @@
-"""The pytest plugin: the fixtures `lab` and `make_lab`, which keep a lab's recording if the test fails.
+"""The pytest plugin: the fixtures `lab` and `make_lab`, which give a test a local cluster (a *lab*).
+
+If the test fails, the plugin keeps each lab's *recording*: the saved events, which `faultline replay` plays back.
 
 Invariant: pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has
 not loaded already, and it never requires pytest-asyncio.

@@ -1,6 +1,7 @@
 """The machine's monotonic clock, which has the same value in every process and never stops.
 
-It keeps running during a freeze; `lab_clock` is the clock that stops. Pure code uses `cluster.core.clock` instead.
+It keeps running while the user freezes the whole cluster. For a clock that stops during a freeze, see `lab_clock`.
+Protocol code, which does no I/O, uses `cluster.core.clock` instead.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ import hooks in `cluster.compat` call this module when a normal lookup has faile
 `cluster.compat.table`, under *keys* of the form "module:name".
 
 If the parameters of a function or class have changed too, the result is an *adapter*: a wrapper that accepts the old
-arguments and calls the current object.
+arguments and calls the current object. A `table.Call` describes how the parameters have changed.
 """
 
 from __future__ import annotations

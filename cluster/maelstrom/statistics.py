@@ -1,4 +1,4 @@
-"""Converts the network's counters to a `TrafficCounted` event with rates."""
+"""Measures the traffic on the simulated network between Maelstrom nodes, and reports it as `TrafficCounted` events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The zygote: a fork server that imports modules once, and then forks, signals and reaps a lab's processes.
+"""The zygote: a fork server that imports modules once, and then forks, signals and reaps a cluster's processes.
 
 The process that started the zygote is its *owner*, and the socket between them is the *channel*. For example, the owner
 sends `Spawn` to start the node n1. The zygote forks and responds with `Started`, and later reports `Exited`.
@@ -53,8 +53,8 @@ class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
         name: The name that identifies the child in later requests and reports.
         entry: The function, as "module:function".
         log_path: The file to which the child's output is appended.
-        is_external: Whether the child executes another program. If so, its signals also go to its descendants, and they
-            are killed when it exits.
+        is_external: Whether the child executes another program. If so, a signal for the child also goes to its
+            descendants, and the descendants are killed when the child exits.
     """
 
     name: str
@@ -124,8 +124,8 @@ def fork_zygote(
 ) -> tuple[int, socket.socket]:
     """Fork a zygote, and return its pid and the owner's end of the channel.
 
-    Call this while the process has one thread and no event loop. Set `has_external_children` if any child will be
-    external.
+    Call this while the process has one thread and no event loop. `preloads` names the modules that the zygote imports.
+    Set `has_external_children` if any child will be external.
     """
     owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()

@@ -4,10 +4,11 @@ The program's first process is the *leader*. Its *process tree* is the leader an
 
 The leader's process group is not enough to find the tree, because a child can leave it with `setsid`, as PostgreSQL's
 backends do. Parent IDs are not enough either, because a daemon's parent exits. The leader therefore also gets a *mark*,
-a number that its descendants inherit. A search finds the leader's group, the marked processes, and their descendants.
+a number that its descendants inherit. (On Linux, it is stored in an unused resource limit.) A search finds the leader's
+group, the marked processes, and their descendants.
 
 Invariants:
-- A mark is unique to one leader of one lab, so no unrelated process carries it.
+- A mark is unique to one leader of one lab (a running cluster), so no unrelated process carries it.
 - No PID is kept between calls, and a process is signalled only if its start time shows that its PID was not reused.
 """
 

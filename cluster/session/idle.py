@@ -1,4 +1,4 @@
-"""A placeholder `Session` for when no lab is running."""
+"""A placeholder for a `Session`, the UI's connection to a lab (a local cluster), for when no lab is running."""
 
 from __future__ import annotations
 

@@ -187,7 +187,10 @@ def _plan_stages(group: list[Persist]) -> list[Stage]:
 
 
 class DiskFiles:
-    """The contents of a disk: the log segments by number, oldest first, and the newest snapshot."""
+    """The contents of a disk: the log segments by number, oldest first, and the newest snapshot.
+
+    `salt` seeds the checksum of each log record.
+    """
 
     def __init__(self, node: NodeId, salt: int) -> None:
         self._node = node

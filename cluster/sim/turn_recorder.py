@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 class _HostState:
-    """What the recorder remembers about one host between its turns."""
+    """What the recorder remembers about one host (a node's simulated machine) between its turns."""
 
     __slots__ = ("gossip_tracer", "process_epoch", "queued_input_ids", "raft_fields")
     gossip_tracer: GossipTracer  # of the current process
@@ -200,7 +200,10 @@ class TurnRecorder:
         )
 
     def record_loss_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
-        """Record the loss of the current step's message. `dropped_by_user` means the debugger's `drop` command."""
+        """Record that the message which arrives in the current step is lost at the receiver.
+
+        `dropped_by_user` is true if the debugger's `drop` command caused the loss.
+        """
         if dropped_by_user:
             cause = "dropped"
         elif link.cut:

@@ -1,6 +1,9 @@
-"""Tracks in the view which side of a network partition each node is on, and the messages dropped between the sides.
+"""Tracks which side of a network partition each node is on, and how many messages were dropped between the sides.
 
-Nodes count drops since their process started, so the counts at the start of the current partition are subtracted.
+The sides are stored in the `ClusterView`, the cluster state that the dashboard displays.
+
+Each node reports its total of dropped messages since its process started. To count only the current partition's drops,
+this module subtracts the totals from when that partition began.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from cluster.telemetry.view import ClusterView, NodeView
 
 
 def apply_sides(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
-    """Return the view with the given sides. If they group the nodes differently, count drops from zero again."""
+    """Return the view with the given sides. If they differ from the previous grouping, reset the drop counts."""
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_assign_sides(view.nodes, sides))
     counted = {

@@ -4,7 +4,8 @@ A request goes to the last known leader. If that node rejects it and names anoth
 node does not respond or knows no leader, the next request goes to another node.
 
 Invariants:
-- An operation is resent only after a definite "not leader" rejection, immediately and a limited number of times.
+- An operation is resent only after a definite "not leader" rejection. It is then resent without delay, at most
+  `_REDIRECTS_MAX` times.
 - If no known voter responds, the other nodes are tried, because membership changes may have replaced all voters.
 """
 
@@ -21,7 +22,7 @@ _SHORTEST_TIMEOUT_US: Micros = 20 * MS
 
 
 class Router:
-    """Lazy connections to all nodes. `target` is the node that receives the next request."""
+    """One client's connections to all nodes, opened on first use. The next request goes to the node `target`."""
 
     def __init__(
         self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, rng: Rng

@@ -1,4 +1,8 @@
-"""Imports an incident's code: its workload module (`play.py`) and its oracle (`oracle.py`)."""
+"""Imports an incident's code: its workload module (`play.py`) and its oracle (`oracle.py`).
+
+An *incident* reproduces a known production failure. It is either built in, or loaded from a *pack*: a directory that
+holds a user's own incident.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from scenarios.spec.settings import resolve_settings
 class WorkloadModule(Protocol):
     """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases.
 
-    A metamorphic case reruns the incident with other settings and predicts the verdict.
+    A metamorphic case reruns the incident with other settings and states the verdict that the oracle must reach.
     """
 
     METAMORPHIC: tuple[MetamorphicCase, ...]
@@ -83,7 +87,7 @@ def _import_incident_module(name: str, required_names: tuple[str, ...]) -> Modul
 
 
 def _describe_import_error(file: Path, error: BaseException) -> str:
-    """Describe a failed import in one line, at the innermost location inside the incident's folder."""
+    """Describe a failed import in one line, citing the innermost stack frame in the incident's own files."""
     from traceback import extract_tb
 
     locations = [(frame.filename, frame.lineno) for frame in extract_tb(error.__traceback__)]

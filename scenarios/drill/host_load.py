@@ -1,4 +1,8 @@
-"""Decides whether the host was too overloaded for a drill's batch (one run of the service's workload) to be scored."""
+"""Decides whether this machine was too overloaded to score a batch of an on-call drill.
+
+A drill runs a service's workload repeatedly while a trainee mitigates an incident. Each such run is a *batch*. A drill
+can multiply all its durations by a *scale*, so that a slow machine keeps up.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ class LoadProbes(msgspec.Struct):
     """Functions that measure the host's present load. They may block briefly. The defaults report an idle host.
 
     Attributes:
-        measure_required_scale: Returns the factor by which durations must be stretched for timers to fire on time.
+        measure_required_scale: Returns the scale that this machine needs for timers to fire on time.
         measure_core_share: Returns the share of a core that a CPU-bound process gets.
     """
 
@@ -39,7 +43,7 @@ class LoadSamples:
                 self._core_shares.append(await asyncio.to_thread(probes.measure_core_share))
 
     def were_timers_delayed(self, scale: float) -> bool:
-        """Return whether most samples found timers too late for a drill whose durations are stretched by `scale`."""
+        """Return whether, in most samples, timers fired too late for a drill that runs at `scale`."""
         too_slow = sum(required > max(1.0, scale) for required in self._required_scales)
         return 2 * too_slow > len(self._required_scales)
 

@@ -1,7 +1,10 @@
 """Invitations to an on-call drill, from an instructor who has chosen an incident and waits for a trainee.
 
-The trainee learns only a seed, not the incident's name. An invitation is encoded in the name of a socket
-(`cluster.runtime.platform.named_sockets`), so it disappears with the instructor's process.
+A drill's random seed determines its incident. The invitation holds such a seed, so that the trainee does not see
+the incident's name.
+
+An invitation is encoded in the name of a socket (`cluster.runtime.platform.named_sockets`), so it disappears with the
+instructor's process.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """Schedules when each incident is due for practice again, based on the user's saved drills.
 
+A *drill* is an on-call exercise in which the user mitigates one incident. An incident's *slug* is its unique name, such
+as "double-refund".
+
 The schedule uses spaced repetition: each success lengthens the interval (`REVIEW_INTERVAL_DAYS`). Consecutive drills
 also alternate between families, the groups of incidents on one topic.
 """
@@ -38,7 +41,10 @@ def due_times_by_slug(drills: Sequence[SavedDrill]) -> dict[str, float]:
 
 
 def list_due_drills(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
-    """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
+    """Return the latest drill of each incident that is due, the most overdue first.
+
+    The list has at most one incident per family, and at most `DUE_MAX` in total.
+    """
     families = {spec.slug: spec.scenario.family for spec in specs}
     last = {drill.log.plan.slug: drill for drill in drills if drill.is_own_practice}
     found: dict[str, SavedDrill] = {}

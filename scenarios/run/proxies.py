@@ -3,11 +3,12 @@
 To partition or delay the link between two processes, a run routes it through a proxy process (`scenarios.kit.proxy`).
 A proxy relays one of two kinds of traffic:
 - RPCs between two of the incident's own processes, over Unix sockets.
-- A TCP byte stream to a server of a backend, such as Redis.
+- A TCP byte stream to a server of a *backend*, a service that the incident depends on, such as Redis. A backend is
+  *external* if the user supplies its servers.
 
 Invariants:
 - Proxies are transparent. A process receives the proxy's address in place of the server's.
-- A link to a backend that the run's settings do not need has no proxy.
+- If the run's settings leave a backend unused, the links to that backend get no proxy.
 """
 
 from __future__ import annotations
@@ -88,9 +89,9 @@ class Proxies:
         return {proxy.route.dst: proxy.args["listen"] for proxy in own}
 
     def proxied_urls(self, process: str, urls: UrlsByBackend) -> dict[str, tuple[str, ...]]:
-        """Return a copy of `urls` for `process`, with a proxy's URL wherever its link to a server has a proxy.
+        """Return a copy of `urls` in which each server that `process` reaches through a proxy has that proxy's URL.
 
-        For a server, this includes the links to the other servers of its backend.
+        `process` can itself be a backend's server, which reaches its peers through proxies.
         """
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():

@@ -2,7 +2,7 @@
 
 The runner reads a `RunRequest` from standard input, and writes `Accepted` or `Refused` to standard output.
 
-Invariant: the UI process keeps the runner's standard input open. When it closes, for any reason, the run shuts down.
+Invariant: the UI process keeps the runner's standard input open. If that pipe closes for any reason, the run stops.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ class RunOptions(msgspec.Struct, frozen=True):
     """The user's options for a run.
 
     Attributes:
+        variant: The preset of settings to start from. "broken" reproduces the incident.
         settings: Overrides of the variant's settings, as `SETTING=VALUE`.
         seed: None to choose a random seed.
         scale: The time scale, which multiplies all of the incident's durations.
@@ -27,7 +28,7 @@ class RunOptions(msgspec.Struct, frozen=True):
         without: The parts to omit: "faults", "workload" or both. Tests use it to verify that such a run does not pass.
         waits_for_go: Whether to delay the workload and the faults until an attached client sends `GO`.
         is_manual: Whether to freeze at each planned fault and ask the operator what to inject.
-        answers: Predefined answers to those prompts, in order. None to ask the operator.
+        answers: Predefined answers to the prompts of `is_manual`, in order. None to ask the operator.
     """
 
     variant: str = "broken"

@@ -53,7 +53,7 @@ class ModeScreen(CompleteFrames):
     """
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # What draws the title bar, the summary bar and the narration. Each is a key of `Mode.panes`, which also lists bars.
+    # The keys in `Mode.panes` of the modules that draw the title bar, the summary bar and the narration.
     TITLE_BAR_ID = ""
     SUMMARY_BAR_ID = ""
     NARRATION_BAR_ID = ""
@@ -236,7 +236,10 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def _status_bar_rows(self, view: View, ui: UiState, position: PlaybackProgress | None, width: int) -> list[Row]:
-        """Return the status row. It shows the result of `status`, except in a replay or a presentation."""
+        """Return the status row, which is normally the result of `status`.
+
+        A replay shows its current chapter instead. Presentation mode shows the audience the keys that were pressed.
+        """
         if position is not None:
             return render_chapter_summary(position, ui, width)
         return recent_key_rows(ui, width) if ui.presenting else self.status(view, ui, width)

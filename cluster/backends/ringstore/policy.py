@@ -1,7 +1,8 @@
 """Converts the options in an incident spec to the `Policy` of a ring store, faultline's Cassandra-style database.
 
 The options are two tables of strings, `policy` and `timers_ms`. For example, `policy.factor = "3"` keeps three replicas
-of each key. `policy` accepts each boolean field of `RingstorePolicy`, as "on" or "off". The other keys follow by topic.
+of each key. Each boolean field of `RingstorePolicy` is also a `policy` key, set to "on" or "off". The remaining keys
+are listed below.
 
 Replication:
     policy.factor: The number of replicas: "3", or "eu:3 us:3" per data center.
@@ -147,7 +148,10 @@ def _parse_store_fields(fields: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _build_detector_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolicy:
-    """Build the failure detector policy. The detector defaults to "timeout" if `suspect_us` is set, or else "akka"."""
+    """Build the failure detector policy from the `policy` table. `suspect_us` is `timers_ms.suspect`, or 0 if unset.
+
+    If the table names no detector, use "timeout" when `suspect_us` is set, and "akka" otherwise.
+    """
     defaults = DetectPolicy()
     detector = fields.get("detector", "timeout" if suspect_us else "akka")
     decider = _DETECTOR_BY_SPEC_NAME[_check_choice("policy.detector", detector, tuple(_DETECTOR_BY_SPEC_NAME))]

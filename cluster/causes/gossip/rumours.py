@@ -1,7 +1,9 @@
-"""Answers `why rumor`: the infection path along which a rumor reached a node, and what delayed it.
+"""Answers the debugger's `why rumor` command: along which path a gossip rumor reached a node, and what delayed it.
 
-A turn is one node's handling of one input. A node is *infected* in the turn in which it starts or learns the rumor. The
-*origin* is the node that started the rumor.
+The input is a *trace*, the record of a run in numbered *steps*. The answer is a list of `Claim` objects, one per line.
+
+A *turn* is one node's handling of one input. A node is *infected* in the turn in which it starts or learns the rumor.
+The *origin* is the node that started the rumor.
 """
 
 from __future__ import annotations
@@ -66,7 +68,7 @@ def matching_rumours(turn: Turn, text: str) -> list[RumourReceived]:
 
 
 def rumour_claims(turn: Turn) -> list[Claim]:
-    """List the rumors that a turn started or learned."""
+    """Return one claim for each rumor that the node started or learned in `turn`."""
     return [
         RumourLearned(turn.step, turn.node, report.sender, report.text)
         if turn.sender
@@ -104,7 +106,7 @@ def explain_rumour(
 
 
 def explain_infection(trace: RunTrace, turn: Turn, report: RumourReceived) -> list[Claim]:
-    """Explain how a rumor reached a node in one turn."""
+    """Explain the path by which the rumor in `report` reached the node that it infected in `turn`."""
     return _infection_path(trace, _Rumour(trace, turn, report, turn.step), turn)
 
 
@@ -116,7 +118,7 @@ def _earliest_relevant_step(rumour: _Rumour) -> int:
 def _was_targeted_by_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
     """Check whether a fault targeted `node` between the start of the rumor and the node's first infection.
 
-    A fault that also targeted the rumor's origin counts only if it is a partition.
+    Ignore a fault that also targeted the rumor's origin, unless it is a partition, which can separate the two nodes.
     """
     faults = faults_on(trace, (node,), rumour.first_step, rumour.infections[node][0].step)
     return any(rumour.origin not in fault.targets or fault.kind == "cut" for _, fault in faults)

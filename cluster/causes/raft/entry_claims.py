@@ -1,7 +1,9 @@
 """The claims about a Raft log entry, with which the debugger answers `why commit INDEX`.
 
-A `Claim` is one line of the answer, stored as data. It inherits the field `step`, the step of the run that the line
-refers to. `selected_message_id` is the message that the debugger highlights for the line.
+The answer comes from a *trace*: the record of a run, in numbered *steps*. A trace can have gaps.
+
+A `Claim` is one line of the answer, stored as data. Every claim has a field `step`, the step that the line refers to.
+`selected_message_id` is the message that the debugger highlights for the line.
 
 An entry is *synced* once it is durable on a node's disk. Section numbers (§) refer to the Raft paper.
 """
@@ -102,7 +104,7 @@ class CommitLearned(_EntryClaim, frozen=True):
 
 
 class CommitNotTraced(_EntryClaim, frozen=True):
-    """The entry was already committed at `node` when its trace began or resumed. `cause` explains the gap."""
+    """`node` committed the entry before the trace began, or during a gap in it. `cause` says why the gap exists."""
 
     cause: GapCause
 

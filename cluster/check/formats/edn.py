@@ -83,8 +83,8 @@ _TOKEN = re.compile(
     )""",
     re.VERBOSE | re.DOTALL,
 )
-# A *plain* vector has only short integers, keywords and nil, nested up to `_PLAIN_DEPTH` levels. Transactions and the
-# reads of a set have this form.
+# A *plain* vector has only short integers, keywords and nil, nested up to `_PLAIN_DEPTH` levels. In a Jepsen history,
+# transactions such as `[[:r 1 nil] [:w 2 3]]` have this form, and so do the results of reading a set.
 _PLAIN_DEPTH = 3
 _PLAIN_ATOM = r"(?:-?[0-9]{1,18}+|:[a-z][a-z0-9-]*+|nil)(?=[ ,\[\]])|[ ,]"
 _PLAIN_VECTOR = re.compile(rf"\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM})*+\])*+\])*+\]")
@@ -109,7 +109,7 @@ _CONSTANTS = {"nil": None, "true": True, "false": False}
 
 
 class _OpenBracket:
-    """A parser stack frame: an unfinished collection, tag or discard."""
+    """A parser stack frame: an unfinished collection, or a `#tag` or `#_` (discard) that awaits its value."""
 
     __slots__ = ("items", "kind", "line", "tag")
 

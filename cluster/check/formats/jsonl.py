@@ -32,7 +32,10 @@ def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[His
 
 
 def entries_of_recording(records: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Convert the history of a lab recording to entries, which are numbered from 1 in their `line` field."""
+    """Convert the client history in a recording of a cluster run to entries.
+
+    The `line` field of each entry holds the position of its record, counted from 1.
+    """
     return _convert_records(
         ((convert_fields(to_json_record(record), number), number) for number, record in enumerate(records, 1)),
         RecordParser(SkipReasons() if skipped is None else skipped, reset_empties_store=True),

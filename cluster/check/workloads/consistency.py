@@ -1,6 +1,7 @@
 """Transactional consistency models, and the anomalies that each one prohibits (Adya 1999; Cerone & Gotsman 2016).
 
-The `txn` package defines the cycle anomalies, from G0 to G2.
+A *cycle anomaly* is a cycle of dependencies between transactions. For example, G0 is a cycle in which each transaction
+overwrites a write of the previous one. The `txn` package defines all the anomalies in `CYCLES`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Tracks asynchronous disk writes, and holds back the messages that depend on them.
 
-Each write has a token, which the runtime returns in `Persisted` when the write is durable.
+Each write has a *token*, its sequence number. When the write is durable, the Raft node receives a `Persisted` input
+with that token.
 
 Invariants:
 - A message is sent only after the state that it reports is durable (figure 2: update storage before responding).
@@ -45,7 +46,10 @@ class WriteTracker:
         self._held: deque[HeldMessage] = deque(maxlen=HELD_MESSAGES_MAX)
 
     def submit(self, hard: HardState | None, last_index: int, now: Micros) -> int:
-        """Register a write that covers the log up to index `last_index`, and return its token."""
+        """Register a write that covers the log up to index `last_index`, and return its token.
+
+        `hard` is the term and vote that the write stores, or None if it stores neither.
+        """
         self._last_token += 1
         self.writes.append(PendingWrite(self._last_token, now, last_index))
         if hard is not None:
@@ -82,6 +86,7 @@ class WriteTracker:
         self._held.extend([HeldMessage(self._hard_state_token, to, message) for to, message in messages])
 
     def hold(self, token: int, to: NodeId, message: RaftMessage) -> None:
+        """Hold one message for the node `to` until the write `token` is durable."""
         self._held.append(HeldMessage(token, to, message))
 
     def blocking_write_token(self, index: int) -> int:

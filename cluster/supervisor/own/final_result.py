@@ -1,4 +1,4 @@
-"""The result of checking a complete history."""
+"""The result of checking the complete history of client operations at the end of a run."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from cluster.check.violation import CheckStatus
 class FinalResult(NamedTuple):
     """The outcome of a workload's final check.
 
-    `witness` describes the operations that prove a violation. `vacuous_reason` is the reason why the history does not
-    exercise the checker, and is empty otherwise.
+    `witness` describes the operations that prove a violation. If the history gave the checker nothing to test, the
+    check is *vacuous*, and `vacuous_reason` says why. Otherwise `vacuous_reason` is empty.
     """
 
     status: CheckStatus

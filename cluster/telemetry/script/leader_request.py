@@ -1,8 +1,8 @@
 """Tracks a command that only the leader can execute: a leadership transfer or a membership change.
 
 Invariants:
-- A transfer is done when its target leads, not when the old leader accepts it. An accepted transfer is not sent again,
-  because the leader rejects writes while it transfers.
+- A transfer is done when its target becomes leader, not when the old leader accepts the request. An accepted transfer
+  is not sent again, because the leader rejects writes during a transfer.
 - A membership change is done when it is committed. If a leader change discards it, it is sent to the new leader.
 """
 
@@ -115,7 +115,10 @@ class LeaderRequest:
 
 
 def encode_command(command: LeaderCommand) -> tuple[str, str]:
-    """Return the verb and the argument to send to the leader for a resolved command, such as ("remove", "n4 n5")."""
+    """Return the verb and the argument to send to the leader, such as ("remove", "n4 n5").
+
+    The command's targets must be node names, not roles.
+    """
     match command:
         case model.Transfer(targets=targets):
             return "transfer", targets[0]

@@ -4,8 +4,8 @@ In this incident, merging incompatible HyperLogLog sketches gives a wrong user c
 
 Workload: 60,000 users on ten shards.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the seed, precision
-and merge method.
+A metamorphic case reruns the incident with other settings and states whether that run must pass or fail. The
+cases vary the seed, precision and merge method.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case starts from the settings that reproduce the incident. With base="canonical", it starts from the settings
+# that fix the incident.
 METAMORPHIC = (
     MetamorphicCase(
         name="different seeds, no overlap",

@@ -1,15 +1,15 @@
-"""State-based CRDT counters, without I/O: a PN-counter (broken variant) and a bounded counter (fixed variant).
+"""State-based CRDT counters, without I/O: a PN-counter, which can oversell, and a bounded counter, which fixes that.
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
 A right is the permission to decrement a bounded counter by one, that is, to sell one unit.
 
 Invariants:
-- Each entry is written by one replica and only grows. Merging takes the maximum of each entry, so it tolerates
-  reordering and duplicates.
+- A counter consists of per-replica counts. Each count is written by one replica and only grows. Merging takes the
+  maximum of each count, so it tolerates reordering and duplicates.
 - Replicas that have received the same updates are equal. A PN-counter guarantees nothing more: it has no lower bound.
-- A bounded counter never goes below zero. A replica decrements only by rights that it holds, and each right has one
-  owner.
+- A bounded counter never goes below zero. Each decrement consumes a right that the replica holds, and each right has
+  one owner.
 
 Sources: Shapiro, Preguiça, Baquero, Zawirski, "A comprehensive study of Convergent and Commutative Replicated Data
 Types" (2011), for the PN-counter; Balegas et al., "Extending Eventually Consistent Cloud Databases for Enforcing

@@ -25,7 +25,7 @@ MIN_KEYS_WRITTEN = 140  # how many of its 150 keys each datacenter must try to w
 ALARM_DEADLINE_MS = 4_000  # time allowed from the end of the partition until the alarm
 REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the end of the partition or after a write
 
-CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)
+CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> its cell, the stored (timestamp, value) pair
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:

@@ -3,11 +3,11 @@
 Runs as the process `shop` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written
 at consistency level ONE.
 
-The first save uses consistency level ALL. The second uses ONE in the broken variant and QUORUM in the fixed one. A save
+The first save uses consistency level ALL. The second uses ONE to reproduce the incident, or QUORUM to fix it. A save
 is retried with the same timestamp, and is reported as successful only once the store acknowledges it.
 
 Process args:
-    carts: The workload.
+    carts: The carts to save.
     node: The coordinator node.
     from_ms, every_ms: The start of the second round of saves and the interval between them.
     timeout_ms, patience_ms: The timeout per attempt and the deadline for all saves.

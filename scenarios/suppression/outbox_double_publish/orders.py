@@ -1,9 +1,10 @@
-"""The order service: it stores each order and its outbox event in one transaction. It is the same in both variants.
+"""The order service: it stores each order and its outbox event in one transaction.
 
 Runs as the process `orders` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
-events twice.
+events twice. The incident's fix does not change this service.
 
-Placing an order is idempotent. The ledger records which event belongs to which order.
+Placing an order is idempotent. The service records which event belongs to which order in its *ledger*, a log that is
+checked after the run.
 """
 
 from __future__ import annotations

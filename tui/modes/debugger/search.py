@@ -22,7 +22,7 @@ from tui.shell.store import Store
 from tui.state import Prompt, hints
 
 SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash (tab to complete)"
-# The hint for user-supplied nodes, whose message bodies can be searched.
+# The hint for a run of the user's own node programs. In such a run, message bodies can be searched too.
 BODY_SEARCH_HINT = "Type a value, text or message type. Examples: 17, 17 lost, gossip from n1 to n2, leader, crash"
 
 

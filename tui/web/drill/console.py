@@ -1,6 +1,7 @@
 """`BrowserConsole`: the screen on which one member of a team drill works, with its own focus, search and dialogs.
 
-A member is a responder, who works on the incident, the instructor, who supervises, or a read-only observer.
+A *team drill* is an on-call exercise that several people join from their browsers. Each member has one of three roles:
+*responders* work on the incident, the *instructor* supervises, and *observers* have read-only access.
 
 The console handles no network connections. The caller passes in keys and clicks, and fetches the resulting screen. For
 example, `press("slash", "/")` opens the log search, and `render()` then returns the new screen.

@@ -1,4 +1,7 @@
-"""`serve_team_drill`: runs a team drill and its web server for the duration of a block."""
+"""`serve_team_drill`: runs a team drill and its web server for the duration of an `async with` block.
+
+A *team drill* is an on-call exercise that several people join from their browsers.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ async def serve_team_drill(
     """Serve the drill, which runs once someone starts it. Leaving the block cancels a drill that is still running.
 
     `on_error` receives unexpected exceptions, such as a failure to save the result. The site stays up after them, so
-    that the team can still download its documents.
+    that the team can still download the post-mortem and the timeline.
     """
     running: set[asyncio.Task[None]] = set()
 

@@ -1,4 +1,7 @@
-"""The second diagram pane, which shows the newer of two compared branches."""
+"""The debugger's second message diagram, for comparing two branches side by side. It shows the newer branch.
+
+A *branch* is an alternative continuation of a simulated run.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Draws the panel of one incident run: its progress or verdict, counters, a table or diagram, and charts.
 
-The incident spec defines the content (`scenarios.spec.view`). The panels of the broken and the fixed run are shown side
-by side. To line them up, a function that draws one `run` also takes `all_runs`, which holds both.
+The incident spec defines the content (`scenarios.spec.view`). An incident has two *variants*: the broken one reproduces
+the failure, and the fixed one applies the fix. Their panels are shown side by side. To line the panels up, a function
+that draws one `run` also takes `all_runs`, which holds the runs of both variants.
 """
 
 from __future__ import annotations
@@ -54,7 +55,10 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
 
 
 def _render_preview(view: IncidentView, variant: str, width: int, height: int) -> list[Row]:
-    """Render the placeholder before a run: the incident's summary if `variant` is broken, else the fix's settings."""
+    """Render the placeholder for a variant that has not run yet.
+
+    The broken variant shows the incident's summary. The fixed variant shows the settings that the fix changes.
+    """
     if view.incident is None or height < 1:
         return []
     if variant == BROKEN:
@@ -123,7 +127,7 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
 
 
 def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
-    """Return whether the counters fit on the state line in both panels."""
+    """Return whether, in both panels, the counters fit on the line that shows the run's progress or verdict."""
     runs = {
         variant: view.runs[variant]
         for variant in VARIANTS
@@ -151,7 +155,10 @@ def _render_state_line(view: IncidentView, variant: str) -> Line:
 
 
 def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
-    """Render the counters, the single values of a whole run. If not all fit, prefer those that can be good or bad."""
+    """Render the counters: labelled values that each summarize the whole run.
+
+    If not all fit, first omit those for which the spec defines no condition, such as `good` or `bad`.
+    """
     parts: list[Line] = []
     for i, (counter, cell) in enumerate(zip(run.view_spec.counters, run.counters, strict=True)):
         glyph, style = counter_mark(run, i)

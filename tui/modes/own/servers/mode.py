@@ -1,4 +1,4 @@
-"""Registers the screens, panes and keys for a lab of servers."""
+"""Registers the screens, panes and keys for a *lab of servers*: a local cluster of real servers, such as etcd."""
 
 from __future__ import annotations
 

@@ -2,8 +2,9 @@
 
 For example: "n2 is paused and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
 
-The chart shows one node (the observer) monitoring the heartbeats of another (the peer). It compares four detectors, of
-which only the *active* one can mark the peer down. A *silence* is the time between two heartbeats.
+The chart shows one node (the observer) monitoring the heartbeats of another (the peer). These two nodes are a *pair*.
+The chart compares four detectors, of which only the *active* one can mark the peer down. A *silence* is the time
+between two heartbeats.
 """
 
 from __future__ import annotations
@@ -25,9 +26,9 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Describe the selected peer's latest notable silence.
+    """Describe the selected peer's latest notable silence (see `is_notable_silence`).
 
-    If there is no recent one, or the lab has something more important to report, return the lab's usual text instead.
+    Describe the whole cluster instead if no such silence is recent, or if there is something more important to report.
     """
     pair = selected_pair(view, ui)
     if pair is not None and not narrator.overrides_screen_narration(view):
@@ -56,7 +57,7 @@ def latest_notable_silence(history: PairHistory, since_us: Micros = 0) -> Silenc
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
-    """Describe a silence, its cause, and after how long each detector suspected the peer, the active one first."""
+    """Describe a silence, its cause, and how long each detector took to suspect the peer (active detector first)."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"

@@ -1,4 +1,8 @@
-"""The MESSAGE pane for user-supplied nodes: the raw message, its delivery or loss, its cause, and nearby stderr."""
+"""The MESSAGE pane: the details of the selected message, in a run of the user's own node programs.
+
+It shows the raw message, its delivery or loss, and what the sender and receiver wrote to stderr at about that time. It
+also shows the *cause*: what made the sender send the message, such as a request or a timer.
+"""
 
 from __future__ import annotations
 
