@@ -63,16 +63,17 @@ def simulate(
     """Simulate one run per seed, in this thread, and check its invariants. Raise `UsageError` for an invalid option.
 
     Args:
-        script: The text of a script to run on every seed.
+        script: Commands to run on every seed, one per line, such as "at 3 crash leader".
         seeds: Consecutive seeds.
-        steps: The number of steps per seed before all faults are healed.
+        steps: The number of simulated events per seed before all faults are healed.
         faults: The kinds of random faults, "all" or "none". The default is "none" with a script, and otherwise "all".
-        bugs: Protocol bugs to inject, as for `--break`.
-        tuning: Gossip and failure detector settings, as for `--set`.
+        bugs: Protocol bugs to inject, as in `faultline sim --break`.
+        tuning: Gossip and failure detector settings, as in `faultline sim --set`.
         calm: Whether to use a fast network and fast disks instead of random conditions.
         gossip: Whether to test gossip convergence too.
         stop_after: The number of failing seeds after which to stop, or 0 for no limit.
-        repro_dir: The directory in which to save failing runs. The first failure of each check is minimized.
+        repro_dir: The directory in which to save failing runs. For each check, the first run that violates it is
+            shrunk to a smaller run.
     """
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
         raise UsageError(

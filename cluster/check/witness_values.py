@@ -4,7 +4,7 @@ For the witness "write 1, write 2, read 1", it finds what the key held before "w
 have returned 2. A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects. A
 value is possible if the surrounding history is linearizable when the operation observes that value.
 
-`recent_history` has all of the key's operations from shortly before the witness up to the violation.
+The parameter `recent_history` has all of the key's operations from shortly before the witness up to the violation.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def _choose_initial_value(
 
 
 def _last_successful_value(earlier: Sequence[Operation]) -> Value:
-    """Return the value of the last successful operation other than an append."""
+    """Return the `value` of the last successful operation in `earlier`. Skip appends, which carry only a suffix."""
     return next((o.value for o in reversed(earlier) if o.outcome == "ok" and o.f != "append"), None)
 
 
@@ -133,7 +133,7 @@ def _observable_values(
 def _candidate_values(
     others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterable[Value]:
-    """Return the values that the key may hold while `operation` runs."""
+    """Return the values that the key might hold while `operation` runs, for `_observable_values` to test."""
     if checker.has_appends:
         return checker.reachable_values(Excerpt(tuple(others), excerpt.initial_values))[0]
     mutations = [o for o in others if o.f != "read"]

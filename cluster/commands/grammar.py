@@ -1,8 +1,11 @@
 """Parses one line of operator input, such as `pause leader 2s`, into a `Command`.
 
-The first word is the *verb*. A `Dialect` determines which verbs and targets are valid. There is one for each thing that
-commands can control: the built-in nodes, node programs that the user supplies ("own" nodes), real servers that the user
-declares in a *server file*, and the processes of an incident run.
+The first word is the *verb*. A `Dialect` determines which verbs and targets are valid. There are dialects for:
+
+- faultline's built-in nodes (`LAB`).
+- Node programs that the user supplies ("own" nodes).
+- Real servers, such as etcd, that the user declares in a *server file*.
+- The processes that reproduce an incident.
 
 Invariants:
 - Parsing is independent of cluster state. Nodes and roles are resolved when the command runs.
@@ -170,7 +173,8 @@ def _suggest_verb(verb: str, dialect: Dialect) -> str:
 def _take_duration_at_end(line: Line) -> None:
     """Move a trailing `for 3s` into `line.for_us`.
 
-    The `for` may be omitted, except with the verbs that have a duration argument of their own, such as `skew`.
+    The word `for` is optional, as in `pause n1 3s`. It is required after `slow`, `skew` and `disk`, because these verbs
+    take another duration as an argument.
     """
     words = line.words
     for word in words:

@@ -1,4 +1,4 @@
-"""Keeps renamed attributes and keyword arguments working under their released names.
+"""Keeps renamed attributes and keyword arguments working under the names that they had in earlier releases.
 
 Python has no cheap hook for a missing class member or an unknown keyword. `apply` therefore patches the old names into
 each class and function when its module is imported. `cluster.compat.index` lists those names by module; it is generated
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class OldMember:
-    """A descriptor that forwards the released name of an attribute, method or property to `target`.
+    """A descriptor that forwards the old name of an attribute, method or property to `target`.
 
     `target` is the member's current name. If there is no direct successor, it is the `module:name` of an *adapter*: a
     function or property that implements the old behaviour.

@@ -1,4 +1,4 @@
-"""Converts an operator's `put` or `get` command to a key-value operation, and its outcome to a response."""
+"""Converts a user's `put` or `get` command to a key-value operation, and builds the response for the user."""
 
 from __future__ import annotations
 

@@ -2,8 +2,8 @@
 
 A breakpoint is a pattern that matches in one of two ways:
 - It matches an incoming message. The node stops before it handles that message.
-- It matches a *turn*, the record of how the node handled one input, such as by changing its role. The node stops
-  before the next input.
+- It matches something that the node did, such as changing its role. The node stops before the next input. These
+  patterns are tested against *turns*. A turn is the record of how the node handled one input.
 
 The node's driver takes batches of inputs from an `Inbox`. It wraps the inbox in a `BreakpointInbox` only when
 breakpoints are needed, so other nodes have no overhead.
@@ -29,7 +29,10 @@ from cluster.telemetry.control import BreakpointReached
 
 
 class BreakpointHit(Exception):
-    """Raised to interrupt a batch of inputs at a breakpoint; not an error. `report` is for the supervisor."""
+    """Raised to interrupt a batch of inputs at a breakpoint; not an error.
+
+    `report` is sent to the supervisor, the process that controls the cluster.
+    """
 
     def __init__(self, report: BreakpointReached) -> None:
         super().__init__("stopped at a breakpoint")

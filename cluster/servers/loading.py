@@ -1,4 +1,8 @@
-"""Reads a server file from disk, and checks that its programs are installed."""
+"""Reads a server file from disk, and checks that its programs are installed.
+
+A *server file* is a TOML file in which the user declares real servers to test, such as etcd. It may also name an
+*adapter*, a program that acts as the client of such a server.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,10 @@ def is_server_file(path: str) -> bool:
 
 
 def load_server_file(path: str, workloads: Collection[str]) -> ServerFile:
-    """Read and validate a server file. Raise `UsageError` if it is unreadable or invalid."""
+    """Read and validate a server file. Raise `UsageError` if it is unreadable or invalid.
+
+    `workloads` are the workload names that the file may use, such as "lin-kv".
+    """
     return parse_server_file(read_text(path, SERVER_FILE_BYTES_MAX), path, workloads)
 
 

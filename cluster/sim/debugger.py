@@ -3,6 +3,8 @@
 A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
 something at one step.
 
+`blame` finds the step at which an injected bug causes a violation.
+
 Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch.
 """
 
@@ -118,7 +120,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         )
 
     def _next_message(self) -> int:
-        """Return the id of the selected message, or else of the message that the next step delivers."""
+        """Return the id of the selected message. If none is selected, use the message that the next step delivers."""
         if self._current_match is not None and self._current_match.message_id:
             number = self._current_match.message_id
             if any(turn.trigger == number for turn in self.run.trace.turns_at(self.step)):

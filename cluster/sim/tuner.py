@@ -1,8 +1,10 @@
 """Changes the `Policy` of the nodes while a simulation runs.
 
-A policy holds all protocol settings, including the flags for injected bugs and for the gossip test workload. The policy
-in force, `World.policy`, is a *base policy* with the changes of all `tune` commands applied on top. `undo` reverts one
-`tune` command. As in a live lab, `heal` reverts none.
+A policy holds all protocol settings, including the flags for injected bugs. The user changes settings with the `tune`
+command. The policy in force, `World.policy`, is a *base policy* with the changes of all `tune` commands applied on top.
+
+The `undo` command reverts one `tune` command. The `heal` command ends faults but keeps tuned settings, as it does
+outside the simulator.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class _ActiveTune(NamedTuple):
-    """A `tune` command that has not been undone. `issuer` is its source, such as the user's script."""
+    """A `tune` command that has not been undone. `issuer` names the sender, such as the user's script."""
 
     changes: tuple[TuningChange, ...]
     issuer: str

@@ -1,4 +1,4 @@
-"""Counts a lab's client operations, and measures their latency and the periods in which none succeeded."""
+"""Counts a cluster's client operations, and measures their latency and the periods in which none succeeded."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
 
 class OperationStats:
-    """Accumulates the statistics for `OpsCounted` events. The lab's checkers fill it from the client history.
+    """Accumulates the statistics for `OpsCounted` events. The caller feeds it the client history.
 
     The history has one line for the invocation of each operation and one for its completion.
 
@@ -19,7 +19,7 @@ class OperationStats:
         counts: The number of lines of each kind: "invoke", "ok", "fail" or "info" (outcome unknown).
         latencies_us: The latencies that the caller has appended since the last `build_event`.
         gaps: Measures the periods in which clients sent requests and none succeeded. The caller feeds it each line,
-            with a timestamp that excludes the time for which the lab was frozen.
+            with a timestamp that excludes any time for which the user had frozen the whole cluster.
         target_rate: The workload's target in operations per second, for display.
         write_listeners: Each is called with the time of every acknowledged write.
     """

@@ -1,5 +1,7 @@
 """Adds up the outcomes of a sweep (one simulation per seed), and derives its verdict.
 
+A sweep may have a *script*: the user's commands and assertions, which run on every seed.
+
 A sweep that exercised nothing, or could not be checked, does not pass.
 """
 
@@ -24,7 +26,7 @@ class Failure(msgspec.Struct, frozen=True):
 
 
 class SweepTotals(msgspec.Struct):
-    """The running totals of a sweep. Counts and durations are sums over its `Outcome`s, except for `wall_s`."""
+    """The running totals of a sweep. `wall_s` is its elapsed real time. The other numbers are sums over seeds."""
 
     seed_count: int = 0
     steps: int = 0

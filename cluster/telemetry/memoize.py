@@ -1,7 +1,9 @@
 """Decorators that memoize the last result of frequently called pure functions.
 
-The first argument is compared by identity, because comparing two node states costs more than recomputing the result.
-It must therefore be immutable. A cache holds one result per function, or one per node.
+The first argument is compared by identity, so it must be immutable. It is typically a large object, such as a node's
+state, and an equality test would cost more than recomputing the result.
+
+A cache holds one result per function, or one per node.
 """
 
 from __future__ import annotations
@@ -41,7 +43,10 @@ def memoize_last(function: Callable[[Argument], Result]) -> Callable[[Argument],
 def memoize_last_per_node(
     function: Callable[Concatenate[Report, OtherParameters], Result],
 ) -> Callable[Concatenate[Report, OtherParameters], Result]:
-    """Cache one result per node while its report is the same object and the other positional arguments are equal."""
+    """Cache one result for each node. The node is the `node` attribute of the function's first argument.
+
+    A result is reused if the first argument is the same object as before, and the other positional arguments are equal.
+    """
     cache: dict[NodeId, tuple[Report, tuple[object, ...], Result]] = {}
 
     def wrapper(report: Report, /, *rest: OtherParameters.args, **kwargs: OtherParameters.kwargs) -> Result:

@@ -43,8 +43,8 @@ class ChosenOperation(msgspec.Struct, frozen=True):
 class OperationChooser:
     """One client's generator.
 
-    `incarnation` counts the restarts of the client's process. Keys include a hash of `secret`, to separate labs that
-    reuse a data directory.
+    `incarnation` counts the restarts of the client's process. Keys include a hash of the cluster's `secret`, so that
+    they do not collide with the keys that an earlier cluster left in the same data directory.
     """
 
     def __init__(self, client: str, incarnation: int, secret: bytes, client_count: int, rng: Rng) -> None:
@@ -98,7 +98,8 @@ class OperationChooser:
 def key_generation(now: Micros, total_rate: float) -> int:
     """Return the ID of the current set of hot keys, which is the second at which the set came into use.
 
-    `total_rate` is the operations per second of all clients together, so that every client computes the same ID.
+    `total_rate` is the operations per second of all clients together. It determines how long a set stays in use. All
+    clients pass the same rate, so they compute the same ID without coordinating.
     """
     length_s = 1
     while length_s < GENERATION_S_MAX and length_s * total_rate < HOT_KEY_COUNT * OPERATIONS_PER_KEY:

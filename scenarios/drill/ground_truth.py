@@ -14,7 +14,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-# Words that may accompany a detail without naming anything, as in "I think it was worker w1".
+# Words that are ignored in an answer, so that "I think it was worker w1" is read as "w1".
 _FILLER_WORDS = frozenset(
     re.findall(
         r"\w+",
@@ -25,7 +25,7 @@ _FILLER_WORDS = frozenset(
     )
 )
 _NEGATED_WORD = re.compile(r"\bnot (\w+)")
-# Numbers that are context and name no detail: "in batch 4", "for 2.5 s".
+# Numbers that only give context, and so do not count as a wrong answer: "in batch 4", "for 2.5 s".
 _CONTEXT_NUMBER = re.compile(r"\bbatch \d+\b|(?<![\w.-])\d+(?:\.\d+)? ?(?:ms|s|seconds|times)\b")
 _SPELLED_OUT_NAME = re.compile(r"\b([a-z]+) (\d+)\b")  # "node 3", which may stand for "n3"
 
@@ -67,7 +67,7 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts of one batch.
 
     Attributes:
-        evidence: The numbers of the lines that show the root cause or the impact, by log file, such as "ledger/payd".
+        evidence: Maps a log file, such as "ledger/payd", to the line numbers that show the root cause or the impact.
         details: The correct answers to the drill's question, such as node names or release ids.
         impact: The customer impact in the incident's own unit, such as orders charged twice; None if it has no unit.
     """

@@ -1,4 +1,4 @@
-"""The drill history: a folder with one JSON file for each of the most recent drills."""
+"""The drill history: a directory with one JSON file for each of the most recent on-call drills."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ def save(folder: Path, drill: SavedDrill) -> Path:
 def score_and_save(
     log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool, trainee: str = ""
 ) -> SavedDrill:
-    """Score a finished drill, and save it unless `folder` is None."""
+    """Score a finished drill, and save it unless `folder` is None.
+
+    `blind` records whether the incident's name was hidden from the trainee.
+    """
     effects = None if spec.slug == LAB else load_effects(None, spec.slug)
     score = score_drill(log, spec.drill)
     drill = SavedDrill(format_version(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
@@ -44,7 +47,8 @@ def score_and_save(
 def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     """Return the readable drills, oldest first, and one error message per unreadable file.
 
-    Drills that are running, still resumable, or were interrupted before their first batch are omitted.
+    Drills that are running or can still be resumed are omitted. So are drills that were interrupted before the first
+    run of their workload finished.
     """
     found = list[SavedDrill]()
     errors = list[str]()

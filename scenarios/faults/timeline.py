@@ -1,7 +1,7 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A `FaultStep` is a fault with its durations evaluated for this run. The user can enter one at any time. Those from the
-incident spec start in one of three ways:
+A *step* (`FaultStep`) is one fault to inject, with its durations computed from the run's settings. A *manual* step is
+one that the user enters during the run. The other steps come from the incident spec, and start in one of three ways:
 
 - At a time, such as 2 s after the workload starts. A step at time 0 is in effect before the workload starts.
 - After a trace event, in which a process reports something about itself, such as acquiring a lock.
@@ -88,8 +88,8 @@ class Timeline:
 
     Attributes:
         processes, links, clocks: The handlers of process, link and clock faults.
-        request_approval: If set, it is called instead of starting the spec's steps (see `FaultPrompt.ask`). They then
-            wait for `approve` or `skip_steps`.
+        request_approval: An optional callback that asks the user before a step from the spec starts (see
+            `FaultPrompt.ask`). The step then waits for `approve` or `skip_steps`.
     """
 
     def __init__(
@@ -160,7 +160,10 @@ class Timeline:
     # ---- starting steps
 
     def start_initial_steps(self) -> None:
-        """Start the steps at time 0, or prompt for the steps that need approval before the workload starts."""
+        """Start the steps at time 0, or prompt for them if they need approval. Call this before the workload starts.
+
+        If a failpoint delay needs approval, this method prompts for it too.
+        """
         for step in self._steps:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_approval(step)):
                 self._start_or_prompt(step)
@@ -184,7 +187,10 @@ class Timeline:
         }
 
     def arm_messages(self, process: str) -> list[Arm]:
-        """Return the `Arm` messages for a starting process. Hits before a restart still count."""
+        """Return the `Arm` messages for a starting process.
+
+        After a restart, the messages cover only the hits that the process had not reached yet.
+        """
         arms = (
             self._build_arm_message(step)
             for step in self._steps

@@ -1,9 +1,9 @@
 """Starts, signals and monitors the processes of one incident run.
 
-The runner, in which this module executes, does not fork the processes itself. A helper process, the zygote, forks them
-and sends a `Report` whenever one starts, stops, continues or exits. For example, when a fault kills the worker w1, the
-zygote reports the exit, and this module writes it to `supervisor.jsonl`. Each process also exchanges control messages
-with the runner over a Unix socket.
+This module executes in the *runner*, the process that controls the run. A helper process, the *zygote*, forks the run's
+processes and sends a `Report` whenever one starts, stops, continues or exits. For example, when a fault kills the
+worker w1, the zygote reports the exit, and this module writes it to `supervisor.jsonl`. Each process also exchanges
+control messages with the runner over a Unix socket.
 
 A process can be stopped (SIGSTOP) for two reasons:
 - A pause is a fault that stops one process. It is written to `supervisor.jsonl`.

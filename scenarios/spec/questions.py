@@ -1,7 +1,7 @@
 """Multiple-choice questions for the audience of a demo, built from an incident spec: outcome, root cause and fix.
 
 Invariants:
-- An answer's explanation, which would give it away, is kept separate from its text.
+- An answer's text excludes its explanation, because the explanation would reveal whether the answer is correct.
 - Answers are ordered by a hash of their text, so the order is stable and does not reveal the right one.
 """
 
@@ -34,10 +34,10 @@ class Questions(msgspec.Struct, frozen=True):
     """The questions about one incident.
 
     Attributes:
-        headline: The `[demo]` table's short introduction to the incident; empty without `[demo]`.
-        outcome_question: The `[demo]` question about the outcome; empty without `[demo]`.
+        headline: A short introduction to the incident. It is empty if the spec has no `[demo]` table.
+        outcome_question: The question about the outcome. It is empty if the spec has no `[demo]` table.
         outcomes: The possible answers to `outcome_question`.
-        objective: The service's objective.
+        objective: The goal that the affected service is meant to meet.
         alerts: The alerts that the on-call engineer saw.
         causes: The candidate root causes.
         fixes: The candidate fixes.
@@ -53,7 +53,7 @@ class Questions(msgspec.Struct, frozen=True):
 
 
 def letter_of(index: int) -> str:
-    """Return the key that selects an answer. It is a lowercase letter, because `A` restarts the incident."""
+    """Return the keyboard key for the answer at `index`: "a" for 0. It is lowercase, as `A` restarts the incident."""
     return "abcdefgh"[index]
 
 

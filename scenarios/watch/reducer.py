@@ -2,8 +2,8 @@
 
 Most updates carry a batch of *records*, the JSON lines of one of the run's files. There are two groups of files:
 - *Runner records* (`phases.jsonl`, `supervisor.jsonl`, `faults.jsonl`) update the run's phase, processes and faults.
-- *Workload records* update the table, counters, curves and timeline. They come from `ledger/` (a service's actions),
-  `history/` (a client's requests) and `trace/` (a process's internal events).
+- *Workload records* update the dashboard's table, counters, charts and timeline. They come from `ledger/` (a service's
+  actions), `history/` (a client's requests) and `trace/` (a process's internal events).
 
 Records are not validated here. They are validated when the verdict is computed.
 """
@@ -129,7 +129,10 @@ def _apply_runner_records(
 
 
 def _apply_phase(run: RunView, record: Record) -> RunView:
-    """Apply a record of `phases.jsonl`: a new phase, or the start or end of a wait for the user's fault choice."""
+    """Apply a record of `phases.jsonl`.
+
+    Most records start a new phase. The others open or close a prompt that asks the user whether to inject a fault.
+    """
     phase = str(record.get("phase", ""))
     if phase == "stands":  # a manual run has frozen, and asks the user whether to inject these faults
         return replace(run, pending_faults=tuple(msgspec.convert(record["asks"], tuple[PendingFault, ...])))
@@ -253,7 +256,7 @@ def _store_proxy_link(run: RunView, proxy: str, batch: RecordLines) -> RunView:
 
 
 def _format_fields(record: Record) -> str:
-    """Format a trace event's fields as `name=value`. Omit nested objects, which are data for drawings."""
+    """Format a trace event's fields as `name=value`. Omit nested objects, which only the diagrams use."""
     return " ".join(
         f"{name}={format_value(value)}"
         for name, value in record.items()

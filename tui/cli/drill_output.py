@@ -104,7 +104,7 @@ def _back_up_file(path: Path) -> Path:
 
 
 def is_background_job() -> bool:
-    """Return whether reading the terminal on standard input would stop this process."""
+    """Return whether this process is a background job of the shell, so that reading the terminal would stop it."""
     try:
         return os.tcgetpgrp(_STDIN_DESCRIPTOR) != os.getpgrp()
     except OSError:  # not the controlling terminal, so job control does not apply

@@ -1,4 +1,7 @@
-"""`faultline pair SLUG`: run an incident's broken and fixed variants with the same faults, workload and seed."""
+"""`faultline pair SLUG`: run an incident twice with the same faults, workload and seed.
+
+The *broken variant* uses the settings that cause the incident. The *fixed variant* uses the settings that prevent it.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +93,7 @@ def command(
 
 
 def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> None:
-    """Print the mistakes in the spec's `[drill]` table that the records of the two runs reveal."""
+    """Warn if the spec's `[drill]` table, which configures the on-call drill, does not fit what the runs recorded."""
     from scenarios.drill.batch_result import SERVED_MIN
     from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
 
@@ -108,7 +111,7 @@ def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> No
 
 
 def _compare_records(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
-    """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
+    """Compare what the broken and fixed runs recorded. Return None if either ended in ERROR or cannot be read."""
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates
     from scenarios.watch.differences import compare_runs

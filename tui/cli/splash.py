@@ -1,4 +1,4 @@
-"""Draws the dashboard's top two rows while Textual loads, so that the user sees the first election at once.
+"""Draws the dashboard's top two rows while Textual loads, so that the user can watch the first Raft election.
 
 Invariants:
 - The rows are the dashboard's own title bar and summary bar, drawn in the terminal's default palette.

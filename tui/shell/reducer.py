@@ -44,7 +44,7 @@ class FlagToggled(msgspec.Struct, frozen=True):
 
     - "zoom": the focused pane is enlarged to replace the other panes.
     - "presenting": presentation mode is on, which shows the dashboard to an audience.
-    - "armed": keys may inject faults.
+    - "armed": the keyboard shortcuts that inject faults are enabled.
     """
 
     flag: str
@@ -98,7 +98,7 @@ class PromptClosed(msgspec.Struct, frozen=True):
 
 
 class ModeChange(msgspec.Struct, frozen=True):
-    """Base class of the changes that a mode defines for its own state."""
+    """Base class of the changes that are specific to one *mode*: a part of the application, such as the debugger."""
 
     def apply(self, ui: UiState) -> UiState:
         """Return the state after the change. Must be pure."""
@@ -106,7 +106,7 @@ class ModeChange(msgspec.Struct, frozen=True):
 
 
 class StateChanged(ModeChange, frozen=True):
-    """Replaces a mode's `ModeState` record."""
+    """Replaces the UI state of one mode with `record`."""
 
     record: ModeState
 

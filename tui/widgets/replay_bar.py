@@ -1,10 +1,10 @@
 """The replay bar: a timeline that shows the position in a recording, and a row that summarizes what happens there.
 
 A recording is divided into *chapters*, each of which begins at a significant event, such as a fault. The timeline shows
-the start of each chapter, and each change of leader, as a one-cell *mark*. The summary row describes the current
+the start of each chapter, and each change of leader, as a one-character *mark*. The summary row describes the current
 chapter in short *statements*, one for each of its events.
 
-Invariant: a period without a leader occupies at least one cell of the timeline, however short it is.
+Invariant: a period without a leader occupies at least one column of the timeline, however short it is.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
 
-# A mark whose cell is taken moves right by at most this many cells.
+# A mark whose column is taken moves right by at most this many columns.
 _MARK_SHIFT_MAX = 2
 _NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
 
@@ -137,7 +137,7 @@ def _describe_match_count(hits: SearchMatches | None) -> str:
 
 
 def _join_fitting(statements: Sequence[str], max_width: int) -> str:
-    """Join as many `statements` as fit in `max_width` cells, starting with the first."""
+    """Join as many `statements` as fit in `max_width` columns, starting with the first."""
     fits = [
         text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= max_width
     ]

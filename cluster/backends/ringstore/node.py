@@ -49,10 +49,10 @@ INBOX_MAX = 8_192  # peer messages and gossip datagrams are dropped when their q
 
 
 class LiveNode:
-    """A running node. It sends reports to the incident runner, the process that controls the run.
+    """A running node. It reports to the *runner*, the process that started the cluster and injects faults.
 
     Args:
-        send_to_runner: Sends one report.
+        send_to_runner: Sends a trace event, or a confirmation that link faults are in effect.
         on_fatal_error: Receives any exception that a step raises.
     """
 
@@ -109,7 +109,7 @@ class LiveNode:
         self.wake()
 
     def update_policy(self, policy: RingstorePolicy) -> None:
-        """Apply a new policy between steps."""
+        """Apply new store settings, such as the replication factor, between steps."""
         self._node.store.retune(policy)
 
     def on_seed_discovered(self, seed: NodeId) -> None:

@@ -1,4 +1,6 @@
-"""The entry point of a ring store node's process, which the run's zygote forks.
+"""The process entry point for one node of the ring store, faultline's Cassandra-style database.
+
+A fork server (the zygote) starts the process on behalf of the *runner*, the process that controls an incident run.
 
 Invariants:
 - The process exits immediately when its control connection to the runner closes.

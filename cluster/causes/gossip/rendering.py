@@ -1,6 +1,10 @@
-"""Renders the gossip claims (the statements in a `why` answer) as English text.
+"""Renders claims about gossip as English text.
 
-Importing this module registers its functions with `causes.rendering`. Text says "rumor"; identifiers say `rumour`.
+A *claim* is one statement in the explanation that the debugger's `why` command prints, such as that n2 received a
+heartbeat from n1.
+
+Importing this module registers its functions with `causes.rendering`. The rendered text uses the spelling "rumor",
+while identifiers use `rumour`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
 """Looks up the history of a Raft log entry in a trace: which nodes held it, and from when to when.
 
-An entry is identified by index and term, because an index can hold different entries over time. Term 0 means unknown,
-as for an entry that was appended before tracing began. A `Turn` is one node's handling of one input.
+An entry is identified by index and term, because an index can hold different entries over time. The term is 0 if it
+is unknown, for example because the entry was appended before tracing began.
+
+A *step* is a numbered position in the trace. A *turn* (`Turn`) is one node's handling of one input, such as a message.
+Each turn belongs to one step.
 """
 
 from __future__ import annotations

@@ -29,8 +29,9 @@ _JSON_START = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
 _EDN_START = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
-# Log prefixes before a record, which get their own error message. `_LOG_PREFIX` matches those of `docker logs`,
-# `journalctl` and `grep`. `_NAME_IN_BRACKETS` matches that of `kubectl logs --prefix`, which resembles an EDN vector.
+# Some tools print a prefix before each record. These patterns detect such a prefix, to give a specific error message.
+# `_LOG_PREFIX` is for `docker logs`, `journalctl` and `grep`. `_NAME_IN_BRACKETS` is for `kubectl logs --prefix`, whose
+# prefix resembles an EDN vector.
 _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
 _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':]""")
 

@@ -1,7 +1,8 @@
 """Parses Jepsen's EDN operation maps: `{:type :invoke, :f :write, :value 1, :process 0, :time 123, :index 0}`.
 
-The maps follow one another (`history.edn`) or are in one vector or list (Knossos). Tags such as `#jepsen.history.Op`
-are ignored. Comments and `#_` forms are counted as skipped. See `records` for the fields.
+The maps may follow one another, as in Jepsen's `history.edn`. They may also be inside one vector or list, as in files
+for the Knossos checker. Tags such as `#jepsen.history.Op` are ignored. Comments and values discarded with `#_` are
+counted as skipped input. The module `cluster.check.formats.records` describes the fields of a map.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
 
 def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Yield the client records, counting skipped input in `skipped`. Raise `Malformed` for an invalid record."""
+    """Yield an entry for each invocation or completion by a client.
+
+    `skipped` counts skipped input by reason. Raise `Malformed` for an invalid map.
+    """
     skipped = SkipReasons() if skipped is None else skipped
     parser = RecordParser(skipped, reset_empties_store=False)
     if ";" in text and (comments := sum(1 for _ in _COMMENT.finditer(text))):

@@ -3,9 +3,9 @@
 For example, if n2 crashes or is partitioned from n1, then n1 must suspect n2 within the time that its detector settings
 allow. Here n1 is the *observer*, and the time since it last saw a new heartbeat of n2 is the *silence*.
 
-The monitor measures a silence by counting the observer's gossip rounds, so freezes, clock faults and delayed telemetry
-do not distort it. The count restarts when the observer's process was paused or its detector settings change, because
-both move the deadline.
+A silence is measured by counting the observer's gossip rounds. The result is therefore not distorted by clock faults,
+delayed telemetry, or the user freezing the whole cluster. The count restarts when the observer's process was paused or
+its detector settings change, because both move the deadline.
 """
 
 from __future__ import annotations
@@ -29,13 +29,16 @@ from cluster.telemetry.violations import ViolationDetail
 # each of the following can come sooner:
 # - A round that was already due when the count began.
 # - The round that follows a late round.
-# - The second round of a process, which starts at a random offset.
+# - The second round after a process starts, because it is scheduled at a random offset.
 _EARLY_ROUNDS_MAX = 3
 
 
 @lru_cache(maxsize=64)
 def suspicion_bound_us(settings: DetectorSettings) -> Micros:
-    """Return the longest silence that a correct detector with these settings tolerates, after any past heartbeats."""
+    """Return the longest silence that a correct detector with these settings tolerates.
+
+    An adaptive detector's limit depends on earlier heartbeat intervals, so this function assumes the worst case.
+    """
     # The heartbeat intervals that the detector keeps are between 0 and this outlier cutoff, so their mean is at most
     # the cutoff and their standard deviation at most half of it.
     cutoff_us = MAX_INTERVAL_FACTOR * settings.first_estimate_us

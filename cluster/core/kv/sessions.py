@@ -1,4 +1,4 @@
-"""The server side of client sessions, which deduplicate retried writes (thesis §6.3).
+"""The server side of client sessions, which deduplicate retried writes (Ongaro's Raft thesis, §6.3).
 
 A client opens a session and gives each write a *sequence number*, which it reuses when it retries the write. Each write
 also acknowledges the replies that the client has received. The module `retries` implements the client side.

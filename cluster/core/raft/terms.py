@@ -1,14 +1,16 @@
-"""Compares the term of each incoming Raft message with the node's own term, before the message is handled (§5.1).
+"""Compares the term of each incoming Raft message with the node's own term, before the message is handled.
 
 For example, a leader in term 4 that receives a message from term 5 becomes a follower in term 5. A request from term 3
 is rejected, so that its sender learns the current term.
 
 Two kinds of message do not raise the node's term:
-- A pre-vote request or grant, which only asks or says whether the node would vote in that term (thesis §9.6).
+- A pre-vote request or grant, because a pre-vote only tests whether an election could succeed (thesis §9.6).
 - A vote request that is rejected because the node has recently heard from a leader. This rule is the *leader lease*
   (thesis §4.2.3).
 
 Invariant: a node that steps down within a term keeps its vote. Forgetting it would allow two leaders in that term.
+
+Sources: the Raft paper, §5.1, and Ongaro's thesis, "Consensus: Bridging Theory and Practice".
 """
 
 from __future__ import annotations

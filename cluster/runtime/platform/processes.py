@@ -63,7 +63,10 @@ def _fork_watchdog(parent_pid: int) -> None:
 
 
 def close_all_but(kept_fd: int, *, lowest_fd: int = 3) -> None:
-    """Close all descriptors from `lowest_fd` up except `kept_fd` (-1: none), so no socket outlives its owner."""
+    """Close all descriptors from `lowest_fd` up except `kept_fd`. Pass -1 to keep none.
+
+    A forked child calls this so that it does not hold its parent's sockets open.
+    """
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
@@ -97,7 +100,7 @@ def controlling_terminal(pid: int) -> str:
 
 
 def max_rss_bytes(ru_maxrss: int) -> int:
-    """Convert `ru_maxrss`, which is in bytes on macOS and in KiB on Linux."""
+    """Convert `ru_maxrss` to bytes. macOS reports it in bytes, and Linux in KiB."""
     return ru_maxrss if IS_MACOS else ru_maxrss * 1024
 
 

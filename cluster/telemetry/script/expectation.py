@@ -24,15 +24,15 @@ from cluster.telemetry.violations import ViolationDetail
 WRITES_STOPPED_US: Micros = 1 * SECOND
 CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
-# In a live lab, the time between two script lines can be shorter than planned by up to this much.
+# Outside the simulator, the time between two script lines can be shorter than planned by up to this much.
 _ARRIVAL_JITTER_US: Micros = 25 * MS
 
 
 class ExpectationCheck:
     """The evaluation of one `expect` command.
 
-    Call `record_write` for every acknowledged write, and `evaluate` after every change of the lab's state. If there is
-    no result by `deadline_us`, call `conclude`.
+    Call `record_write` for every acknowledged write, and `evaluate` after every change of the cluster's state. If there
+    is no result by `deadline_us`, call `conclude`.
     """
 
     def __init__(self, expect: Expect, roster: Roster, began_us: Micros) -> None:
@@ -61,7 +61,10 @@ class ExpectationCheck:
         self.last_write_us = max(at_us, self.last_write_us or at_us)
 
     def ends_before(self, command_at_us: Micros) -> bool:
-        """Return whether this is a `for` expectation that must be concluded before a command at `command_at_us`."""
+        """Return whether this is a `for` expectation whose window is over, or almost over, at `command_at_us`.
+
+        The caller must then conclude it before running the next command, so that the command cannot affect the result.
+        """
         # With `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window even if it arrives
         # slightly early.
         return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(

@@ -27,7 +27,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [*partners, *abusers, *visitors]
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident, and overrides some of them.
 METAMORPHIC = (
     MetamorphicCase(
         name="more rows only",

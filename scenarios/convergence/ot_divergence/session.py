@@ -16,7 +16,7 @@ class Session(Protocol):
     """An editor's connection to the shared document.
 
     Attributes:
-        on_change: Called with the operation that a remote edit or an acknowledgment applied to the text.
+        on_change: Called after a remote edit or an acknowledgment, with the resulting change to the local text.
         on_edits_dropped: Called when the pending edits are discarded and will never be sent.
         all_edits_received: Set once all editors have finished typing and all their operations have arrived.
     """

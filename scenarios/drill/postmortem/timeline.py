@@ -95,7 +95,7 @@ def _fault_events(facts: IncidentFacts) -> Iterator[_TimedText]:
 def _batch_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     """Yield one event for each series of consecutive batches with the same kind of result.
 
-    A setting change by the responder also splits a series of batches that had customer impact.
+    If the batches had customer impact, a new series also starts whenever the responder changes a setting.
     """
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
@@ -152,9 +152,9 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
 
 
 def _describe_detail_result(facts: IncidentFacts, answer: ActionRecord) -> str:
-    """Describe how the responder's answer to the follow-up question about the diagnosis was scored.
+    """Describe whether an answer to a follow-up question, such as "Which worker was paused?", was correct.
 
-    Only the last answer is scored.
+    If the responder answered several times, only the last answer is scored.
     """
     if answer is not last_action(facts.log.actions, Verb.DETAIL):
         return "replaced later"

@@ -26,7 +26,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident, and overrides some of them.
 METAMORPHIC = (
     MetamorphicCase(
         name="fencing alone",

@@ -12,8 +12,9 @@ Invariants:
 - A write without a response is recorded with an unknown outcome.
 
 Process args:
-    keys: The workload.
-    share, of: This writer's index and the number of writers. The writers take the keys in rotation.
+    keys: The keys of all writers together.
+    share: This writer's index, from 0. With two writers, writer 0 writes the keys at positions 0, 2, 4 and so on.
+    of: The number of writers.
     every_ms: The interval between writes.
     patience_ms: The write timeout.
 """

@@ -3,10 +3,11 @@
 Runs as the process `visitors` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were
 written at consistency level ONE.
 
-Both variants read at QUORUM. A failed read is retried until a deadline; an unavailable cart does not count as stale.
+Reads use QUORUM both with and without the incident's fix. A failed read is retried until a deadline. A cart that is
+still unavailable at the deadline does not count as stale.
 
 Process args:
-    carts: The workload.
+    carts: The carts to read, in order.
     nodes: The coordinator nodes, used round-robin.
     from_ms, every_ms: The time of the first read and the interval between reads.
     timeout_ms, patience_ms: The timeout per attempt and the total time allowed per read.

@@ -51,7 +51,8 @@ def _build_payments(user_number: int, rng: random.Random) -> list[dict[str, Any]
     return [rents[0], utilities, *rents[1:]]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case overrides some of the settings that reproduce the incident. A case with base="canonical" starts from the
+# settings that fix the incident instead.
 METAMORPHIC = (
     MetamorphicCase(
         name="key from user, amount and recipient",

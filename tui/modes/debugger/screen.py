@@ -1,4 +1,6 @@
-"""The layout of the debugger screen: the sequence diagram above, and the selected message and its causes below.
+"""The layout of the debugger screen: a sequence diagram above two smaller panes.
+
+The TIMELINE pane holds the diagram. Below it, MESSAGE shows the selected message, and WHY shows what caused it.
 
 A simulation can have several *branches*: alternative continuations, such as one in which a message is dropped. While
 the user compares two branches, the screen shows two diagrams.

@@ -10,7 +10,7 @@ import click
 from cluster.commands.quantities import parse_percent
 
 LIST_ITEMS_MAX: Final = 20
-# Above this, gossip takes hundreds of rounds to deliver anything.
+# The highest accepted message loss rate. Above it, gossip takes hundreds of rounds to deliver anything.
 LOSS_MAX: Final = 0.75
 
 

@@ -1,4 +1,7 @@
-"""The allow-lists of a browser console: the actions (key bindings) of each role, and the read-only typed commands.
+"""Lists what each participant of a team drill may do in their *console*, the drill's screen in their browser.
+
+`ALLOWED_ACTIONS` has the actions (key bindings) for each role, such as responder or observer. `ALLOWED_QUERIES` has the
+read-only commands that a responder may type.
 
 A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
 until it is listed here. In addition, `scenarios.drill.team` checks the role for every command that changes the drill.

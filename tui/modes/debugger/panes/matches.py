@@ -1,7 +1,7 @@
 """Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command.
 
-Each match is a `Match`. A branch is the original run or an alternative continuation of it, and its trace is its list of
-events.
+A *branch* is the original run or an alternative continuation, such as one in which a message is dropped. The search
+reads the branch's *trace*, the record of its events.
 """
 
 from __future__ import annotations

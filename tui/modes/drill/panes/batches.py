@@ -1,6 +1,6 @@
 """The bar below the drill's title: the result of each batch (one run of the workload) and the time until the next one.
 
-The selected batch, whose log the console displays, is highlighted.
+The bar highlights the batch whose log is currently on screen.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ ID_FREQUENCY_MAX = 0.3  # a value that occurs in more than this share of a batch
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
-CACHED_RESULTS_MAX = 64  # enough for two results per console in the largest team drill
+CACHED_RESULTS_MAX = 64  # enough for two search results per participant in the largest team drill
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
@@ -57,7 +57,8 @@ class _ResultCache:
         return result
 
 
-# Several panes need the matches in every frame and on every key. The consoles of a team drill share the cache.
+# Search results are cached because several panes need them for every frame and key press. In a team drill, the
+# consoles of all participants share this cache.
 _CACHE = _ResultCache()
 
 

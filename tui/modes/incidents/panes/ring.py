@@ -4,7 +4,7 @@ The servers divide the ring into *arcs*. An arc is owned by the server at its cl
 removed, by the next remaining one. The arc is drawn with the last character of its owner's name. For example, if db3 is
 removed, its arc changes from "333" to "444".
 
-The data comes from the table in the incident spec's [view] section, which has these values for each server:
+The incident spec's [view] section defines a table with one row per server. This module reads its columns as follows:
 - Column 0 is non-empty while the server is removed from the ring.
 - Column 1 is the number of database records that the server has received.
 - Further columns are shown as status text.

@@ -1,4 +1,4 @@
-"""Plain-text descriptions of the lab for screen readers and braille displays.
+"""Plain-text descriptions of the lab (the running cluster) for screen readers and braille displays.
 
 They reuse the dashboard's sentences, with symbols replaced by words, and are never truncated to a width.
 """
@@ -71,7 +71,7 @@ def with_full_stop(text: str) -> str:
 
 
 def describe_status(view: ClusterView) -> list[str]:
-    """Summarize the lab: the narration, running nodes, active faults and check results."""
+    """Summarize the lab: what is happening now, the running nodes, active faults and check results."""
     (text, _), hint = sentence_and_hint(view)
     lines = [f"{with_full_stop(text)} {hint.plain_text}" if hint is not None else with_full_stop(text)]
     if view.lab is None or view.closed:
@@ -102,7 +102,10 @@ def _describe_checks(view: ClusterView) -> str:
 
 
 def describe_problems(view: ClusterView) -> list[str]:
-    """Return the explanations of the WHY pane. Include rejected votes only while there is no leader."""
+    """Explain problems such as a missing leader or a lagging follower, as the dashboard's WHY pane does.
+
+    Rejected votes are included only while there is no leader.
+    """
     rejections: list[why.StyledText] = []
     if current_leader(view) is not None:
         rejections = why.explain_vote_rejections(view)

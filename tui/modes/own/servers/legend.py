@@ -1,4 +1,7 @@
-"""The legends of the screens for servers."""
+"""The symbol legends that the dashboard shows when it runs real servers, such as etcd.
+
+A *role probe* is the periodic request that asks a server whether it is the leader.
+"""
 
 from __future__ import annotations
 

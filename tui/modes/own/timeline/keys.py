@@ -24,8 +24,8 @@ _DESCRIPTIONS = {
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
 }
-# A footer is a sequence of dicts, one for each run of keys between two separators. A dict maps an action's name to its
-# priority. When the terminal is too narrow for all keys, those with priority 0 stay longest.
+# A footer shows groups of key hints, with a separator between groups. Each group is a dict that maps an action's name
+# to its priority. When the terminal is too narrow for all hints, those with priority 0 are dropped last.
 # The default footer.
 _NAVIGATION_FOOTER = (
     {"create-partition": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
@@ -41,7 +41,7 @@ _NAVIGATION_FOOTER = (
     {"hold-type": 4, "break-on-type": 5, "step-message": 5, "debug-command": 3},
     FOOTER_TAIL_PRIORITIES,
 )
-# The footer while the selected message awaits delivery, because the user has held it or has frozen the whole lab.
+# The footer while the selected message awaits delivery, because the user has held it or has frozen the cluster.
 _INTERCEPTION_FOOTER = (
     {
         "deliver-message": 0,
@@ -112,7 +112,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active scopes (named sets of actions). The "interception" scope is active only in a running lab."""
+    """Return the active scopes (named sets of actions). The "interception" scope requires a running cluster."""
     shared = debugger_keys.scopes(ui) - {"edit-run"}
     return shared | {"interception"} if ui.mode_state(DebuggerState).source is RunSource.LIVE else shared
 

@@ -196,7 +196,7 @@ def _label_bar(
 ) -> None:
     """Write the first of `texts` that fits inside the bar that covers `columns`.
 
-    With `may_overflow`, a bar that is too short for all of them gets the last text on its left.
+    If none fits and `may_overflow` is true, write the last text to the left of the bar instead.
     """
     x = axis.left_x + columns.start
     if text := next((text for text in texts if len(text) + 2 <= len(columns)), ""):
