@@ -20,8 +20,8 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 
-# Maps each accepted query option to its canonical name: the CA certificate, client certificate or client key. The names
-# are those of `etcdctl` and `redis-cli`; mosquitto uses `cafile`.
+# Maps each accepted spelling of a TLS option to "cacert" (CA certificate), "cert" (client certificate) or "key" (client
+# key). These three are the names that `etcdctl` and `redis-cli` use; mosquitto uses `cafile`.
 TLS_FILE_OPTIONS = {"cacert": "cacert", "cert": "cert", "key": "key", "cafile": "cacert", "ca": "cacert"}
 _QUOTES = "\"'`“”‘’„«»\u200b\ufeff"
 _URL_SEPARATOR = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
@@ -39,7 +39,7 @@ class UrlFormat(msgspec.Struct, frozen=True):
         tls_scheme: The scheme with TLS.
         port: The default port without TLS.
         tls_port: The default port with TLS.
-        file_options: Maps accepted query options to their canonical names, for file paths. These options require TLS.
+        file_options: Maps the query options that name a TLS file to their canonical names. These options require TLS.
         options: Maps all other accepted query options to their canonical names.
         scheme_aliases: Maps alias schemes to canonical ones.
         socket_scheme: The scheme for Unix sockets, or "" if they are not supported.
@@ -220,7 +220,7 @@ def _parse_options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, 
 
 
 def _check_tls_file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
-    """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
+    """Validate a TLS file option. Return an absolute path, because child processes use another working directory."""
     if scheme != url_format.tls_scheme:
         raise UsageError(
             f"{name} requires TLS: expected {url_format.tls_scheme}://HOST:{url_format.tls_port}?{name}=FILE"

@@ -1,4 +1,4 @@
-"""The result type of the exporters (Mermaid, ShiViz, Chrome trace and SVG)."""
+"""The result of exporting a run's messages and events from the debugger as Mermaid, ShiViz, Chrome trace or SVG."""
 
 from __future__ import annotations
 

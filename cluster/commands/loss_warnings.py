@@ -1,7 +1,7 @@
-"""Predicts whether a command would lose quorum or data, and words the warning for the confirmation dialog.
+"""Predicts whether a command would lose quorum or data, and builds the warning for the confirmation dialog.
 
-The prediction uses only a `Roster`, a snapshot of the cluster's nodes, roles and faults. For the random target `any`,
-every possible choice is considered.
+The prediction uses only a `Roster`, a snapshot of the cluster's nodes, roles and faults. A command such as `crash any`
+targets a random node, so the prediction tries every possible choice.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def predict_loss_warning(command: BaseCommand, roster: Roster) -> str | None:
 
 
 def _warning_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
-    """Return the command's warning, with `any` fixed to the node at `roster.draw`."""
+    """Return the command's warning for one choice of `any`: the node that the number `roster.draw` selects."""
     resolved = command.resolved(roster)
     match resolved:
         case model.Wipe(targets=targets):

@@ -111,7 +111,8 @@ MODULES: Final[dict[str, str]] = {
     "tui.screens.painting": "tui.shell.painter",
 }
 
-# "module:old name" -> "module:new name". If the value has no module, the key's module is used, at its current path.
+# "module:old name" -> "module:new name".
+# The value omits "module:" if the name stayed in its module, even if `MODULES` has renamed that module.
 NAMES: Final[dict[str, str]] = {
     "cluster.backends.etcd.port:Txned": "TxnResult",
     "cluster.backends.etcd.port:Wrote": "PutResult",
@@ -474,7 +475,8 @@ NAMES: Final[dict[str, str]] = {
     "scenarios.watch.run_view:position_to_window": "scenarios.watch.window:describe_window_position",
 }
 
-# "module:Class.old member" -> the new member, or "module:name" of a function or property that implements the old one.
+# "module:Class.old member" -> the member's new name.
+# If a rename is not enough, the value is instead the "module:name" of an adapter that implements the old member.
 MEMBERS: Final[dict[str, str]] = {
     "cluster.backends.redis.client:RedisClient.follow": "replicate_from",
     "cluster.backends.redis.client:RedisClient.left_ms": "ttl_ms",

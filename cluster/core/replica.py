@@ -1,7 +1,9 @@
 """A complete node: Raft, the key-value store, gossip and failure detection behind `Replica.handle`. Performs no I/O.
 
 `handle` takes one *input*, such as a message or a timer tick, and returns *effects* for the caller to perform, such as
-sends and disk writes. Inside, each step of Raft or gossip returns its output as a `Ready` (`GossipReady`), as in etcd.
+sends and disk writes. Internally, Raft returns the output for each input as a `Ready`, as in etcd. Gossip likewise
+returns a `GossipReady`.
+
 A *token* is the number that identifies a client request and routes its reply.
 
 Invariants:
@@ -254,7 +256,7 @@ class Replica:
     # ---- clients ---------------------------------------------------------------------------------------------
 
     def _serve_clients(self, requests: Sequence[FromClient], now: Micros, effects: list[Effect]) -> None:
-        """Propose a batch's writes as one proposal, then start its reads."""
+        """Submit all writes in `requests` to Raft as one proposal, then start the reads."""
         if self.raft is None:
             effects.extend(SendReply(request.token, self._fail("not a voter")) for request in requests)
             return

@@ -1,4 +1,4 @@
-"""The table of a lab's active faults, which records who injected each fault and when it expires.
+"""The table of active faults in a lab (a local test cluster): who injected each fault, and when it expires.
 
 For example, pausing n2 for five seconds adds a fault that ends after five seconds, or earlier if it is healed. An
 `every` command, which repeats another command, is listed too.
@@ -65,7 +65,7 @@ class ActiveFault(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TargetRemoval(NamedTuple):
-    """The faults that lost a target: `ended` have no targets left, and `narrowed` stay active for the others."""
+    """The faults that `remove_targets` changed. Those in `ended` have no targets left; those in `narrowed` still do."""
 
     ended: list[ActiveFault]
     narrowed: list[ActiveFault]
@@ -100,7 +100,7 @@ class FaultTable:
         return any(isinstance(fault.command, model.Crash) and node in fault.targets for fault in self._faults.values())
 
     def plan(self) -> FaultPlan:
-        """Return the combined link, clock and disk faults of all faults."""
+        """Merge the `plan` of every active fault into one set of link, clock and disk faults."""
         return compose((fault.plan for fault in self._faults.values()), self._version, self.pace)
 
     def next_deadline(self) -> Micros | None:

@@ -1,4 +1,4 @@
-"""The neighbor graphs that the broadcast workload suggests to the nodes."""
+"""The network topologies of the Maelstrom-style broadcast workload, which suggests a list of neighbors to each node."""
 
 from __future__ import annotations
 

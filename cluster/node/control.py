@@ -1,8 +1,8 @@
-"""A node's connection to the *supervisor*, the process that controls the lab.
+"""A node's connection to the *supervisor*, the process that controls the lab (the local test cluster).
 
 The node receives faults and commands over this connection, and sends two kinds of telemetry:
 - *Events*, such as "n1 became leader", are queued in order. When the queue is full, further events are dropped, and a
-  `TelemetryLost` event reports their number.
+  `TelemetryLost` event reports how many.
 - The node's *state* is reported periodically. Only the newest unsent state is kept.
 
 Events about commit and apply progress are frequent, and only the lab's correctness checkers read them. These *checker
@@ -214,7 +214,7 @@ class ControlLink(asyncio.Protocol):
 
 
 def _ignore_close(reason: str) -> None:
-    """Do nothing. A link uses this as its `on_close` callback once the real one must no longer be called."""
+    """Do nothing. `ControlLink` uses this as its `on_close` callback once the real one must no longer be called."""
 
 
 async def connect(link: ControlLink, path: str, epoch: int) -> None:

@@ -20,7 +20,10 @@ WAITING_BYTES_MAX = 256 * 1024
 
 
 class DelayQueue:
-    """A FIFO queue of chunks with release times. Set `lossy` only if chunks are whole messages, which may be lost."""
+    """A FIFO queue of chunks with release times.
+
+    A `lossy` queue also simulates message loss by dropping chunks. Use it only if every chunk is a whole message.
+    """
 
     def __init__(self, rng: Rng, *, lossy: bool) -> None:
         self._rng = rng

@@ -1,4 +1,7 @@
-"""Runs in a new node process: creates its pipes, passes them to the router, and executes the user's program."""
+"""Runs in a new node process: creates its pipes, passes them to the router, and executes the user's program.
+
+The *router* is the process that carries messages between the nodes, through each node's stdin and stdout.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +29,7 @@ class Handover(msgspec.Struct, frozen=True, array_like=True):
     """Identifies the node process that sends its pipes to the router.
 
     The message carries four file descriptors: the read and write ends of stdin, and the read ends of stdout and stderr.
+    The router needs the read end of stdin to count the bytes that the node has not read yet.
     """
 
     node: str

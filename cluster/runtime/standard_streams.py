@@ -48,8 +48,8 @@ class LossyFile(io.FileIO):
 class EscapingText(io.TextIOWrapper):
     """A text stream that escapes control characters, so that no text from a file or a peer can control the terminal.
 
-    A progress line is the one exception: a single write of a carriage return, text and "erase to end of line" keeps
-    those two controls.
+    Progress lines are the one exception. If a write starts with a carriage return and ends with "erase to end of line",
+    only the text between these two controls is escaped.
     """
 
     def write(self, text: str, /) -> int:

@@ -1,7 +1,9 @@
-"""`Session`: the interface through which a UI uses a live lab, a recording, or no lab at all.
+"""`Session`: the interface through which a UI sends commands to a lab (a local test cluster) and receives its events.
 
-Incident runs have a separate interface in `scenarios.watch.client`: they emit other events, and their runner exits with
-the UI.
+Implementations connect to a live lab, replay a recording, or act as a placeholder while no lab is running.
+
+Runs that reproduce an incident use a separate interface, `scenarios.watch.client`. They emit different events, and they
+end when the UI exits.
 
 Invariant: the screen changes only in response to an event, never because a command was submitted.
 """
@@ -34,5 +36,5 @@ class Session(Protocol):
         ...
 
     async def close(self) -> None:
-        """Detach. When the last operator detaches, the lab stops unless it was started with `--keep`."""
+        """Detach. The lab stops when its last non-observer client detaches, unless it was started with `--keep`."""
         ...

@@ -60,7 +60,7 @@ class World:
         is_in_step: Whether a step is running.
         trace_hasher: Hashes all node inputs, so that two runs can be compared.
         turn_recorder: Records the run for the debugger, or is None.
-        schedule_run: Injects the faults of `Setup.schedule`, or those that the seed generates.
+        schedule_run: Injects the faults of `Setup.schedule`, or random faults that are generated from the seed.
         script_run: Runs the user's script, or is None.
     """
 

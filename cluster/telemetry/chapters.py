@@ -1,8 +1,8 @@
-"""Builds the `Outline` of a lab's recording: its chapters, and the periods with and without a leader.
+"""Builds the `Outline` of a recorded cluster run: its chapters, and the periods with and without a leader.
 
 A viewer can jump from one *chapter* to the next. Each noteworthy event gets a short description, such as "n1 is
-killed", and descriptions that follow each other closely form a chapter: "n1 is killed; n2 wins term 2". The violation
-of a check also starts a chapter.
+killed", and descriptions that follow each other closely form a chapter: "n1 is killed; n2 wins term 2". A failed
+correctness check also starts a chapter.
 
 Select events with `ChapterEventFilter` and pass them to `build_outline`. This is faster than replaying the whole
 recording.
@@ -42,8 +42,8 @@ _CHAPTER_EVENTS: Final = frozenset(
 )
 # An event starts a new chapter if at least this much time has passed since the last noteworthy event.
 QUIET_US: Micros = SECOND
-# The same limit for an operator's action, such as injecting a fault. It is shorter, so that consecutive actions get
-# separate chapters while their consequences do not.
+# Replaces `QUIET_US` if the event is an operator's action, such as injecting a fault. It is shorter, so that
+# consecutive actions get separate chapters while their consequences do not.
 OPERATOR_QUIET_US: Micros = SECOND // 2
 _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.FreezeChanged)
 # Seeking to a chapter also replays the effects that follow its start within this time, so that the viewer sees the
@@ -229,7 +229,11 @@ class _OutlineBuilder:
         return f" after {delay}{' without a leader' if leaderless else ''}"
 
     def _describe_late_step_down(self, before: ClusterView) -> str:
-        """Describe an old leader that stepped down after its successor's election in this chapter, or return ""."""
+        """Describe an old leader that has just stepped down although its successor was already elected.
+
+        Return "" if there is none, or if that election precedes the current chapter. `before` is the cluster's state
+        before the current event.
+        """
         if len(self._view.leader_terms) < 2:
             return ""
         old, new = self._view.leader_terms[-2:]

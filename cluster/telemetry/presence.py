@@ -1,4 +1,4 @@
-"""Tracks the clients attached to a lab, and whether the lab stops when they detach.
+"""Tracks the clients attached to a lab (a local test cluster), and whether the lab stops when they detach.
 
 An *operator* is an attached client that may send commands. A lab stops when its last operator detaches, unless `--keep`
 or the `keep` command was used.
@@ -13,7 +13,7 @@ from cluster.telemetry.view import CLIENTS_MAX, ClusterView
 
 
 def apply_client_change(view: ClusterView, event: e.AttachmentChanged) -> ClusterView:
-    """Return the view after a client attached or detached."""
+    """Return the cluster's state after a client attached or detached."""
     clients, operators = (
         tuple(client for client in names if client != event.client_name) for names in (view.clients, view.operators)
     )

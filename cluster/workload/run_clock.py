@@ -64,7 +64,7 @@ def to_run_time_us(machine_us: Micros) -> Micros:
 
 
 def wall_us() -> Micros:
-    """Return the wall-clock time, minus the amount by which run time has fallen behind machine time."""
+    """Return a Unix timestamp that stops and slows down with the run: wall-clock time minus the lab clock's lag."""
     machine_us = monotonic.now_us()
     return time.time_ns() // 1_000 - (
         0 if _ProcessClock.clock is None else machine_us - _ProcessClock.clock.now(machine_us)

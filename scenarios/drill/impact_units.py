@@ -1,10 +1,12 @@
 """Counts and describes the customer impact of a drill, for example as "10 orders charged twice".
 
-A drill runs the service's workload repeatedly, and each run is a batch. A batch is *clean* if the incident's oracle
-found no violations and enough of the expected work was completed.
+A *drill* is an on-call exercise. It runs a service's workload repeatedly, and each run is a *batch*. The incident's
+*oracle* checks each batch for correctness violations. A batch is *clean* if it has no violations and completed enough
+of the expected work.
 
 An incident can define an *impact unit*, such as "orders charged twice". Otherwise, the impact is reported as a number
-of violations. Some units count what the oracle allows, such as delayed orders, so even a clean batch can have impact.
+of violations. Some units count an effect that is not a violation, such as delayed orders, so even a clean batch can
+have impact.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ def format_duration(seconds: float) -> str:
 
 
 def list_unclean_batches(log: DrillLog) -> list[BatchResult]:
-    """Return the incident's batches that have a valid result and are not clean."""
+    """Return the batches that the incident affected and that are not clean. Skip those without a valid result."""
     return [batch for batch in log.valid_affected_batches if not batch.clean]
 
 
@@ -71,7 +73,8 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
         """Choose the unit in which to count the impact of `batches`, and return a meter for it.
 
-        Use the impact unit if that count was recorded for every batch with violations. `slug` is the incident's name.
+        Use the incident's impact unit only if every batch with violations has a count in that unit. `slug` is the
+        incident's name.
         """
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []

@@ -1,6 +1,7 @@
 """Formats the output of a drill's queries, and holds the help for all drill commands.
 
-A *query* is a read-only command, such as `metrics` or `log`. A *batch* is one run of the service's workload.
+In a *drill*, a trainee diagnoses an incident in a service by typing commands. A *query* is a read-only command, such as
+`metrics` or `log`. The service runs its workload repeatedly, and each run is a *batch*.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ Respond:
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
   quit                    leave without a score"""
-# An action that is typed without its argument runs a query instead, which lists the possible arguments.
+# `mitigate` or `diagnose` without an argument runs a query instead, which lists the possible arguments.
 _QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
 
 
@@ -165,7 +166,8 @@ def format_search(result: SearchResult) -> list[str]:
 def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
     """Format the last `LINES_MAX` of `total` log lines.
 
-    Each starts with the reference that the `pin` command accepts. `4:trace/w1:12` is line 12 of `trace/w1` in batch 4.
+    Each starts with a reference such as `4:trace/w1:12`, which means line 12 of `trace/w1` in batch 4. The trainee
+    passes a reference to the `pin` command to save that line as evidence.
     """
     omitted = [f"  … {total - LINES_MAX} earlier lines omitted"] if total > LINES_MAX else []
     shown = entries[-LINES_MAX:]

@@ -28,8 +28,8 @@ NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit tha
 # The longest time that `Arm.block_earlier_hits` makes a task wait. A timeout is traced as `failpoint.gave_up`.
 HOLD_MAX_S = 20.0
 _SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
-# Reports an action to the runner. The arguments are the fault's index and, if the `Arm` message selects hits by a field
-# such as the order ID, that field's value ("" otherwise).
+# Reports an action to the runner. The first argument is the index of the fault that armed the failpoint. If the `Arm`
+# message selects hits by a field, such as the order ID, the second argument is that field's value. Otherwise it is "".
 NotifyRunner = Callable[[int, str], None]
 
 

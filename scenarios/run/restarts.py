@@ -1,7 +1,7 @@
 """Restarts the backend servers of an incident run that exit by themselves, with backoff, as a service manager does.
 
 Invariants:
-- Each consecutive exit uses the next delay in the incident spec's list. The last delay repeats.
+- The incident lists each server's restart delays. Each consecutive exit uses the next one, and the last one repeats.
 - If a fault or an operator starts the server, the pending restart is cancelled and the backoff is reset.
 - If a fault or an operator kills the server, the backoff is reset.
 """

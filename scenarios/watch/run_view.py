@@ -23,7 +23,7 @@ from scenarios.watch.messages import RunDescription
 
 ROWS_MAX = 2_000
 TRACE_EVENTS_MAX = 400
-SPANS_MAX = 200  # state changes kept per process
+SPANS_MAX = 200  # the state changes (`Span`) kept per process
 TIMELINE_SLOTS_MAX = 2_000
 FAULTS_MAX = 200
 TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
@@ -106,8 +106,8 @@ class ObservedFault(msgspec.Struct, frozen=True):
     Attributes:
         step: Its index among the faults that the spec plans, or -1 for a manual fault (one that the user injected).
         fault_type: The fault type, such as "pause".
-        trigger: What started it: the spec's trigger, such as "trace:lock.acquired@w1"; "time" for a timed fault; or
-            "hand" for a manual fault.
+        trigger: What started it. This is "time" for a timed fault and "hand" for a manual fault. Otherwise it is an
+            event, such as "trace:lock.acquired@w1" (process w1 reported `lock.acquired`).
         started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: For a fault that applies repeatedly, such as dropping responses, how often it has applied so far.
@@ -135,7 +135,10 @@ class TraceEvent(msgspec.Struct, frozen=True):
 
 
 class PendingFault(msgspec.Struct, frozen=True):
-    """A planned fault that is due and awaits the user's approval. The run is frozen until the user answers."""
+    """A planned fault that is due and awaits the user's approval. The run is frozen until the user answers.
+
+    `name=` gives a field's key in the encoded message.
+    """
 
     fault_type: str = msgspec.field(name="do")
     target: str
@@ -178,7 +181,7 @@ class RunView(msgspec.Struct, frozen=True):
     record_counts: dict[RecordKey, int] = {}
     first_record_ns: dict[RecordKey, int] = {}
     timeline_slots: dict[RecordKey, tuple[int, ...]] = {}  # the times of the marks, in units of `TIMELINE_SLOT_NS`
-    # Not displayed. Lets the reducer omit marks for repeated values: the (row name, text) that each source wrote last.
+    # Not displayed. The (row name, value) that each source wrote last. A record that repeats both gets no mark.
     previous_values: dict[ValueSource, tuple[str, str]] = {}
     trace_events: tuple[TraceEvent, ...] = ()  # the most recent ones
     # The times at which the vulnerable window, the period in which a fault causes violations, opened and closed.

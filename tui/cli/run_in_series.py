@@ -1,4 +1,4 @@
-"""Runs an incident for the commands that need several runs in a row: `pair`, `matrix` and `meta`.
+"""Runs an incident on behalf of `faultline pair`, `matrix` and `meta`, which each need several runs in a row.
 
 If the first run cannot start, the command fails. If a later run cannot start, it gets the verdict ERROR, so that the
 earlier verdicts are still reported.
@@ -45,7 +45,7 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first
 
 
 def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first: bool) -> Outcome:
-    """Like `run_one`, but raise the scale to what the machine's load requires.
+    """Like `run_one`, but first increase the scale to what the machine's load requires.
 
     If the run is VACUOUS (it proved nothing) and its workload did not finish, retry once with a larger scale, unless
     the scale is already at its limit.

@@ -137,7 +137,7 @@ async def export_drill(
 ) -> AsyncIterator[None]:
     """Sample a drill session periodically for the duration of the block.
 
-    `set_source` is the metrics collector's method of that name. It receives a source that returns the latest samples.
+    `set_source` is called once, to give the metrics collector a function that returns the latest samples.
     """
     session_id = object()
     samples: tuple[Sample, ...] = ()

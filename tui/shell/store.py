@@ -28,7 +28,7 @@ from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
 UNANSWERED_COMMANDS_MAX = 64
-# The commands whose response is shown even on success, by command group and by name.
+# A command's response is shown even on success if the command's group or its verb is listed here.
 _INFORMATIVE_GROUPS = ("data", "messages")
 _INFORMATIVE_VERBS = ("restart", "keep", "every", "expect")
 
@@ -123,7 +123,7 @@ class Store:
         return responses
 
     def replace_cluster_view(self, view: ClusterView) -> None:
-        """Replace the cluster view after a seek or a gap in the events, and scroll the event log to its newest line."""
+        """Replace the cluster view after missed events or a seek in a recording. Scroll the event log to its end."""
         self.view = view
         self.ui = replace(self.ui, follow=True)
         self.ui = self._reconcile(self.ui)

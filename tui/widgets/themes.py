@@ -318,7 +318,11 @@ def _hues_by_style_name(light: bool) -> dict[str, str]:
 
 
 def _parse_suspicion_levels(name: str) -> tuple[int, int] | None:
-    """Parse `phi.7` as (7, -1), and `phi.3/7` as the levels of a cell's upper and lower half. Otherwise return None."""
+    """Parse the suspicion levels in a style name. Return None if it is not a valid `phi` style.
+
+    `phi.3/7` gives (3, 7): the levels for the upper and lower half of one character cell. `phi.7` has only one level,
+    and gives (7, -1).
+    """
     if not name.startswith("phi."):
         return None
     upper, slash, lower = name[4:].partition("/")

@@ -1,6 +1,7 @@
 """The wire messages and codecs between ring store nodes, their clients and the incident runner.
 
-A *seed node* is a node that a restarted node contacts to rejoin the ring.
+The *ring store* is a Cassandra-style replicated store. The *runner* is the process that starts the nodes and injects
+faults in order to reproduce an incident. A *seed node* is a node that a restarted node contacts to rejoin the ring.
 """
 
 from __future__ import annotations
@@ -38,7 +39,8 @@ class StoreSpec(msgspec.Struct, frozen=True):
         needs_seed_node: Whether the node must reach a seed node before it serves requests.
         seed_nodes: The configured seed nodes, if `registry` is not used to discover one.
         start_delay_us: The delay between the start of the process and the start of the node.
-        clock_path: The file that holds the run's clock, or "" if the run cannot be frozen.
+        clock_path: The file that holds the run's shared clock, which stops while the user freezes the run.
+            Empty if the run cannot be frozen.
     """
 
     node: NodeId
@@ -100,7 +102,7 @@ class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="faults"):
 
 
 class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="policy"):
-    """Replaces the policy of a running node. The ring is unchanged."""
+    """Replaces a running node's settings, such as its timeouts and hinted handoff. The ring is unchanged."""
 
     policy: RingstorePolicy
 

@@ -1,7 +1,10 @@
 """Reads the state updates that gossip and the failure detector write to the trace.
 
+The *trace* is the debugger's record of a run, in numbered steps. A `Turn` in it is one node's handling of one input. A
+`Claim` is one line of the debugger's output.
+
 An *update* is either a complete snapshot of the protocol's state on one node, or a set of changes. The state at a step
-is the last snapshot with the later changes applied. A `Turn` is one node's handling of one input.
+is the last snapshot with the later changes applied.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ def settings_change_claims(turns: Iterable[Turn]) -> list[Claim]:
 
 
 def build_no_state_listing(trace: RunTrace, node: NodeId, step: int) -> StateListing:
-    """Build the output of `show` for a node without a known state: it is down, untraced or not yet started."""
+    """Build the output of the debugger's `show` command for a node that is down, untraced or not yet started."""
     if trace.process_state(node, step) == "down":
         return StateListing([f"{node} is down"])
     gaps = gap_claims(trace, (node,), 0, step)

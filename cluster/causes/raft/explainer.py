@@ -55,7 +55,7 @@ class RaftExplainer(Explainer):
         return summarize_raft_message(summary, cast(RaftMessage, payload))
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
-        """Let messages share a row of the diagram if they agree in term, rejection and range of entries."""
+        """Return (term, is a rejection, entry range). Messages with equal keys can share a sequence diagram row."""
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
     def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
@@ -108,14 +108,17 @@ class RaftExplainer(Explainer):
         return [build_node_status(trace, node, step)]
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
-        """Report that the node does not vote or, if it is a leader, which of its peers are silent."""
+        """Report Raft-specific problems of a node.
+
+        For a learner or observer, report that it does not vote. For a leader, report the peers that are silent.
+        """
         role = trace.value(node, "role", step)
         if role in ("learner", "observer") and trace.gap_at(node, step) is None:
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
-        """List the log for `show NODE log`. Raise `UsageError` for the other listings, which need a simulated run."""
+        """List the log for `show NODE log`. Raise `UsageError` for "progress" and "store", which need a simulation."""
         if name != "log":
             raise UsageError(f"'{name}' is available only in a simulated run; use 'show NODE log' instead")
         return StateListing(describe_recorded_log(trace, node, step))

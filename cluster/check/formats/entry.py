@@ -1,6 +1,7 @@
 """Defines `HistoryEntry`, the parse error `Malformed`, and the field parsers that all history formats share.
 
-A *record* is one item of a history file. An *entry* is a parsed record, which is the same for all formats.
+A *history* is a Jepsen-style log of client operations, and a *record* is one item in its file. An *entry* is a parsed
+record. Entries have the same structure in all file formats.
 
 Invariants:
 - Parsers only convert records to entries. `cluster.check.operations` pairs the entries and interprets their values.
@@ -45,15 +46,17 @@ class MissingValue(msgspec.Struct, frozen=True):
 
 
 class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """One invocation or completion. `value` and `key` use the types of `edn`; fields that the record lacks are None.
+    """The invocation or the completion of one operation. Fields that the record lacks keep their defaults.
+
+    `value` and `key` hold the types that the `edn` parser produces, such as `Keyword`.
 
     Attributes:
         line: The line in the history file.
         kind: One of `KINDS`.
-        process: The client. None only for a `reset` entry, which records that the store was emptied.
+        process: The client. None only if `f` is "reset", which records that the store was emptied.
         f: The operation name, such as "read" or "put".
-        index: The record's own sequence number, used for sorting (see `order`).
-        is_final: Whether the record is marked as a final read (see `cluster.check.workloads.final_reads`).
+        index: The record's own sequence number, by which the `order` module sorts the entries.
+        is_final: Whether the record is marked as a final read, which must show the converged state.
     """
 
     line: int
@@ -109,7 +112,7 @@ def parse_process(value: Any, line: int) -> str:
 def parse_integer(value: Any, field_name: str, line: int, hint: str = "") -> int | None:
     """Parse an optional integer, which may be a string.
 
-    Raise `Malformed` if it has too many digits, or if it is not an integer; `hint` is appended to the latter message.
+    Raise `Malformed` if it has too many digits or is not an integer. `hint` is appended to the error for a non-integer.
     """
     if value is None or (type(value) is int and abs(value) < _INTEGER_BOUND):
         return value

@@ -1,4 +1,7 @@
-"""History size limits that can be enforced on raw bytes, before the input is fully decompressed and decoded."""
+"""Enforces size limits on a history file (a log of client operations) while it is being read.
+
+The checks work on raw bytes, so oversized input is rejected before it is fully decompressed and decoded.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,10 @@ _RECORD_ENDS = (b"\n", b"\r", b"}")
 
 
 class LineLimits:
-    """Counts the lines of a history, and keeps a lower bound on the size in bytes of the current record."""
+    """Limits the number of lines in a history, and the size of each record (one logged item).
+
+    A record's size is only a lower bound, because the count restarts at any chunk that has a line break or a `}`.
+    """
 
     def __init__(self) -> None:
         self._line_feeds = 0

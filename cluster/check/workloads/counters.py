@@ -1,8 +1,10 @@
 """Checks an eventually consistent counter.
 
-The only anomaly is `wrong-total`: a final read (see `final_reads`) is not the sum of the acknowledged adds and a subset
-of the *indefinite* ones, which may or may not have taken effect. An add that is acknowledged after the first final read
-began counts as indefinite.
+Only *final reads* are checked: the reads that must show the converged value (see `final_reads`). Each must equal the
+sum of all acknowledged adds plus some subset of the indefinite adds. Any other value is the anomaly `wrong-total`.
+
+An *indefinite* add may or may not have taken effect. An add also counts as indefinite if it was acknowledged after the
+first final read began.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Transactions, as in etcd: evaluate comparisons, then apply one of two branches atomically in one revision.
 
 A branch is a sequence of *steps*, each of which is a put, a deletion or a range read. A false comparison is not an
-error; it only selects the second branch.
+error; it only selects the branch `otherwise` instead of `then`.
 
 Invariants:
 - A transaction that returns an error changes nothing, because every possible error is checked before the first step.

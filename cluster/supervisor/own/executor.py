@@ -1,4 +1,6 @@
-"""Executes operator commands, such as `put` or `hold`, against a lab of user-supplied nodes.
+"""Executes operator commands against a lab (a local test cluster) whose nodes run the user's own program.
+
+For example, `put` writes a key, and `hold` keeps messages from being delivered.
 
 The *router* is the process that carries the messages between the nodes and runs the workload clients. Commands that
 concern messages or clients are forwarded to it.
@@ -26,7 +28,7 @@ _DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns o
 
 
 class UserNodeExecutor(CommandExecutor):
-    """Adds the commands for user-supplied nodes, and rejects those that the run cannot execute."""
+    """Adds the commands for user-supplied nodes, and rejects those that this lab cannot execute."""
 
     _lab: UserNodeLab
 
@@ -56,7 +58,7 @@ class UserNodeExecutor(CommandExecutor):
         return super()._dispatch(command, issuer, text)
 
     def _check_phase(self, command: BaseCommand) -> None:
-        """Raise `UsageError` if the run's phase (such as starting, running or finished) does not allow `command`."""
+        """Raise `UsageError` if the lab's phase (such as starting, running or finished) does not allow `command`."""
         phase = self._lab.phase
         if phase == PHASE_RUNNING or isinstance(command, model.Keep):
             return
@@ -92,7 +94,7 @@ class UserNodeExecutor(CommandExecutor):
     async def _intercept(self, command: BaseCommand, pending: asyncio.Future[Response], issuer: str) -> str:
         """Wait for the router's response (`pending`) to a command that intercepts messages, such as `hold`.
 
-        If the command interfered with the traffic, record it as an intervention by the client `issuer`.
+        If the command interfered with the traffic, emit a `MessagesManipulated` event that names the client `issuer`.
         """
         response = await pending
         if not response.is_ok:

@@ -1,4 +1,4 @@
-"""Interprets the options of a lab of user-supplied nodes: node IDs, clients, the leader message and the program."""
+"""Parses the command-line options for a local cluster whose nodes run the user's own program."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CLIENT_COUNT = re.compile(r"([0-9]{1,6})(n?)\Z")
 
 
 def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
-    """Return the node IDs from `--node-count` and `--nodes`, which is a count or a list."""
+    """Return the node IDs. `count` is `--node-count`, and `names` is `--nodes`, such as "3" or "n1,n2,n3"."""
     names = names.strip().lower()
     if not names:
         return tuple(f"n{number}" for number in range(count or DEFAULT_NODES))
@@ -47,7 +47,8 @@ def parse_clients(text: str, node_count: int) -> int:
 def parse_leader(text: str) -> tuple[str, str]:
     """Return the message type and the term field of `--leader TYPE[.FIELD]`.
 
-    Only a leader sends messages of that type, and the field holds its term.
+    The option tells faultline how to recognize the leader: only a leader sends messages of type TYPE, and their field
+    FIELD holds its term.
     """
     if not text:
         return "", "term"
@@ -98,5 +99,5 @@ def _has_crlf_shebang(path: str) -> bool:
 
 
 def user_python_path() -> bytes:
-    """Return PYTHONPATH as it was before the launcher of a source checkout replaced it."""
+    """Return the user's own PYTHONPATH, which the `./faultline` script of a source checkout saves and replaces."""
     return os.environb.get(b"FAULTLINE_PYTHONPATH", os.environb.get(b"PYTHONPATH", b""))

@@ -1,9 +1,11 @@
-"""Checks the preconditions of lab commands such as `restart` and `heal`, for the supervisor and the simulator.
+"""Checks the preconditions of operator commands such as `restart` and `heal`, in real and simulated clusters.
 
 The functions raise `UsageError` to reject a command, and `AlreadySatisfied` (a success) if its goal already holds.
-For example, if no node is down, `restart all` succeeds, but `restart n3` is rejected: n3 is probably the wrong node.
+For example, if no node is down, `restart all` succeeds, but `restart n3` is rejected, because the user probably meant
+another node.
 
-`requested` is the command as typed, and `resolved` the same command with node names in place of roles.
+`requested` is the command as typed, and `resolved` is the same command with node names in place of roles such as
+`leader`.
 """
 
 from __future__ import annotations
@@ -56,7 +58,11 @@ def select_resume_targets(
 
 
 def check_heal(requested: model.Heal, resolved: model.Heal, matching_faults: Sized) -> None:
-    """Raise `AlreadySatisfied` or `UsageError` if the `heal` matches no active fault."""
+    """Check that a `heal` matches an active fault.
+
+    If none matches, raise `UsageError` for a specific target such as `heal n3`, and `AlreadySatisfied` for a plain
+    `heal` or a group such as `heal followers`.
+    """
     if len(matching_faults):
         return
     if not requested.targets:
@@ -74,7 +80,7 @@ def check_wipe(wipe: model.Wipe, nodes_with_process: Container[NodeId]) -> None:
 
 
 def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
-    """Raise `AlreadySatisfied` if the target is the leader, or `UsageError` unless it is a single voter."""
+    """Check that a leadership transfer targets exactly one voter. Raise `AlreadySatisfied` if that voter leads."""
     if len(transfer.targets) != 1:
         raise UsageError(f"'transfer' takes one node, got {len(transfer.targets)}")
     target = transfer.targets[0]

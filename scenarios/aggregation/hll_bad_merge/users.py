@@ -1,7 +1,7 @@
-"""The client that sends one day of users to the shards. It is the same in both variants.
+"""The client that sends the names of one day's users to the shards, which count distinct users.
 
 Runs as the process `users` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
-wrong user count.
+wrong user count. The client is the same in the incident's broken and fixed variants.
 
 User names are identical in every run, because they alone determine the sketches' estimates.
 
@@ -10,7 +10,7 @@ Process args:
         (the first of their consecutive numbers).
     shards_max: The number of shards that receive traffic.
     overlap: The average number of shards that see a user. With 1.67, two thirds of the users are seen by two.
-    lasts_ms: The time over which the batches are spread.
+    lasts_ms: The time over which the requests are spread.
 """
 
 from __future__ import annotations

@@ -3,9 +3,9 @@
 Runs as the process `customers` in the pn-counter-oversell incident, in which two shops sell the same stock during a
 partition.
 
-Each customer orders one unit from the regional shop. A customer whose order was rejected or had an unknown outcome
-retries once. Retries do not follow a schedule: they start once the shops have synced all earlier sales. The customers
-behave the same in both variants.
+Each customer orders one unit from the shop in their region. A customer whose order was rejected or had an unknown
+outcome retries once. Retries do not follow a schedule: they start once the shops have synced all earlier sales. The
+customers behave the same in the incident's broken and fixed variants.
 
 Process args:
     orders: The workload, with `order` and `shop`.
@@ -93,7 +93,7 @@ class Customers:
             await asyncio.sleep(self._args["look_ms"] / 1_000)
 
     async def read_product_pages(self) -> dict[str, int]:
-        """Read both product pages, and return how often each shop has synced its stock with the other shop.
+        """Read both product pages, and return how many times each shop has synced its stock with the other shop.
 
         A shop that reports an error is omitted.
         """

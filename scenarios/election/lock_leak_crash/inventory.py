@@ -7,8 +7,8 @@ A hold is a worker's reservation of one unit, stored as a Redis key (see `holds.
 the incident's broken and fixed variants. It never rejects a sale, so only the holds prevent a unit from being sold
 twice.
 
-A record is durable before the response is sent, and a worker reports the end of its hold before deleting the key. Each
-hold's interval in the ledger therefore starts after the key was set and ends before the worker deletes it.
+In the ledger, a hold starts after its Redis key was set, and ends before the worker deletes the key. To ensure this,
+the worker reports the end of the hold first, and the inventory makes each record durable before it responds.
 
 Process args: `skus` (the number of products), `units` (the units per product).
 """

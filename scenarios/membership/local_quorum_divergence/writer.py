@@ -12,8 +12,8 @@ repair and an inconsistency metric.
 Process args:
     keys: The workload. Each item lists in `dcs` the datacenters that write the key.
     dc, nodes: The datacenter, and its coordinator nodes, used round-robin.
-    every_ms, until_ms: The interval between writes and when they stop.
-    read_every_ms, reads_until_ms: The same for reads.
+    every_ms, until_ms: The interval between writes, and the time at which writes stop.
+    read_every_ms, reads_until_ms: The interval between reads, and the time at which reads stop.
     timeout_ms: The request timeout.
 """
 

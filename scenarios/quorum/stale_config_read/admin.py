@@ -3,7 +3,7 @@
 Runs as the process `admin` in the stale-config-read incident, in which a partitioned member of an etcd-style store
 serves outdated configuration.
 
-This process is the same in both variants.
+This process is the same in the incident's broken and fixed variants.
 
 Process args: `second_ms` (the time of the second write, in milliseconds after the start).
 """

@@ -4,7 +4,7 @@ In this incident, an outbox relay crashes and publishes order events twice.
 
 Workload: 50 orders.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary:
+A metamorphic case reruns the incident with other settings and predicts whether it passes or fails. The cases vary:
 - how the consumer detects duplicates;
 - the message bus (MQTT or Redis Streams), and MQTT's delivery guarantee (its QoS level);
 - whether the relay marks an event as published before or after it sends the event.
@@ -33,7 +33,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# By default, a case starts from the settings that reproduce the bug. With base="canonical", it starts from the fix.
 METAMORPHIC = (
     MetamorphicCase(
         name="consumer deduplication only",

@@ -21,7 +21,7 @@ class DebuggerState(ModeState, frozen=True):
     Attributes:
         is_timeline_tab: True in the dashboard's timeline tab, false in the standalone `faultline debug`.
         row: Index of the selected row among the visible rows.
-        message_id: The selected message in that row. 0 selects the message that affected its receiver most.
+        message_id: The selected message among those in that row. 0 selects the one that affected its receiver most.
         step_override: The selected step (event number). 0 selects the step that the row shows.
         expanded_folds: The first step of each fold (collapsed row of routine messages) that the user has expanded.
         why_index: Index of the selected entry in the WHY pane, which lists causes or command output.

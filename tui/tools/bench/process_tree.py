@@ -1,4 +1,4 @@
-"""Measures the CPU time of a dashboard and its lab, by process role, for `bench dashboard`.
+"""Measures the CPU time of a dashboard and its lab (the local cluster), by process role, for `bench dashboard`.
 
 CPU time is the kernel's count of user and system time for all threads. The CPU use of unrelated processes is reported
 too, because it affects latencies.
@@ -52,7 +52,8 @@ class DashboardProcesses:
 def cpu_percent_by_role(before: CpuUsage, after: CpuUsage) -> dict[str, float]:
     """Return each role's CPU use between two readings, in percent of a core.
 
-    Results are clamped at zero, because the kernel counts in ticks and "others" is a difference.
+    Results are clamped at zero. "others" is the machine's total minus the measured roles, and could otherwise be
+    negative because the kernel counts CPU time in whole ticks.
     """
     span_s = after.at_s - before.at_s
     return {role: max(0.0, round(100 * (after.cpu_s[role] - before.cpu_s[role]) / span_s, 1)) for role in after.cpu_s}

@@ -113,7 +113,10 @@ class TeamController(DrillController):
     # ---- overlays ---------------------------------------------------------------------------------------------------
 
     def open_overlay(self, overlay: Overlay, watched: str = "") -> None:
-        """Show `overlay`, or the console for "". On the "watch" overlay, `watched` names the responder to observe."""
+        """Show `overlay`. If it is "", show the console.
+
+        `watched` applies only to the "watch" overlay, and names the responder to observe.
+        """
         state = self._state
         opened = replace(
             state, overlay=overlay, previous_overlay=state.overlay, top=0, watched=watched or state.watched

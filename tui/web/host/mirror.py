@@ -13,7 +13,11 @@ from tui.web.viewer import Handler, Viewer
 
 
 class Mirror:
-    """Shows what an app displays, except its private screens. Viewers may connect before `attach`."""
+    """Shows viewers what an app displays. Viewers may connect before `attach`.
+
+    A `PrivateScreen`, such as the dialog that lists the secret share URLs, is never shown. Viewers see the screen below
+    it.
+    """
 
     def __init__(self) -> None:
         self._mirrored_app: App[Any] | None = None
@@ -25,7 +29,7 @@ class Mirror:
         set_frame_callback(app, self._channel.invalidate)
 
     def connect(self, viewer: Viewer) -> Handler:
-        """Show the mirror to a new viewer. This is the `Connect` function of a read-only link."""
+        """Show the mirror to a viewer who opened a read-only share URL. Return a handler that ignores their input."""
         viewer.show(self._channel)
         return Handler()
 

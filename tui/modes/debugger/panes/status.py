@@ -1,4 +1,7 @@
-"""The debugger's status line: the selected message, the search and the branches."""
+"""The debugger's status line: the selected message, the search pattern and the names of the branches.
+
+A *branch* is an alternative continuation of a simulated run.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The narration line of the debrief: summarizes the outcome of the drill and lists the keys for the next steps."""
+"""The summary line on the review screen (debrief) after an on-call drill: the outcome, and the keys to press next."""
 
 from __future__ import annotations
 

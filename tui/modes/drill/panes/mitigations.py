@@ -1,11 +1,11 @@
 """The debrief's MITIGATIONS pane, which shows the trainee which setting changes help against the incident.
 
-The pane has two parts:
+The *debrief* is the review screen after an on-call drill. The pane has two parts:
 1. The changes that the trainee made during the drill, each with its result.
 2. The effect of each setting on its own, measured in separate runs such as those of `faultline matrix --save`.
 
 In the second part, each setting has a `Rating`, which ranges from fixing the incident to making it worse. The violation
-count appears beside the rating, as does the share of requests served where that matters.
+count appears beside the rating, and so does the share of requests served if the setting changes it.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
 
 
 def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
-    """Render the measured effect of each setting on its own, followed by the minimal fix."""
+    """Render each setting's effect on its own, and then the smallest set of changes that fixes the incident."""
     effects = debrief.effects
     if effects is None:
         return []

@@ -1,7 +1,9 @@
 """Draws the narration of the incident screens: a sentence or two on the current state, and what to press next.
 
-This module chooses the topic, and describes the catalog and the next run. `progress_text` describes a run in progress,
-and `result_text` describes finished runs.
+The user selects an incident in the *catalog*, and runs its broken or its fixed *variant*.
+
+This module chooses what to narrate, and builds the text for the catalog and the next run. `progress_text` describes a
+run in progress, and `result_text` describes finished runs.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from tui.widgets.narration import wrap_narration
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the narration, or the fault prompt while a run waits for the user to choose a fault."""
+    """Render the narration. While a run waits for the user to choose a fault, render that question instead."""
     frozen_run = next(
         (
             view.runs[variant]

@@ -1,6 +1,7 @@
 """Text and glyphs for the state of incident runs and their processes, shared by the incident panes.
 
-A run in progress shows only its elapsed time, never a provisional verdict.
+An incident has two *variants*, broken and fixed, which differ in their settings. Each is run separately and ends with a
+*verdict*, such as PASS or FAIL. A run in progress shows only its elapsed time, never a provisional verdict.
 """
 
 from __future__ import annotations
@@ -82,7 +83,7 @@ def _describe_state(view: IncidentView, variant: str, progress_format: ProgressF
 
 
 def _describe_progress(run: RunView, expected_s: float, progress_format: ProgressFormat) -> str:
-    """Describe the elapsed time, out of `expected_s` or, once that has passed, out of the run's time limit."""
+    """Describe the elapsed time, as in "9 of about 21 s". After `expected_s`, the total shown is the time limit."""
     assert run.description is not None
     is_long = progress_format is ProgressFormat.LONG
     if run.workload_elapsed_s < expected_s:
@@ -128,7 +129,8 @@ def display_state(process: ObservedProcess, run: RunView) -> str:
     """Return the state to display for a process.
 
     - "waiting": It has not started.
-    - "up", "paused": It exists.
+    - "up": It is running.
+    - "paused": It is suspended.
     - "down": A signal killed it during the workload.
     - "exited": It ended by itself, or when the run shut down.
     """

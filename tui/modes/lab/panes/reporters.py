@@ -1,7 +1,9 @@
 """Labels the nodes that reported an event, for the EVENTS and JOURNAL panes.
 
-Several nodes are labeled by the first one and a count of the others, as in `n2+3`. Real servers have names, for which
-that form is cryptic, so they are labeled `4 servers`.
+If several nodes reported the same event, the label is the first node and a count of the others, as in `n2+3`.
+
+A cluster can also consist of third-party servers, such as etcd or Redis. The short form would be cryptic with their
+names, so the label is then only a count, as in `4 servers`.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ def list_unnamed_reporters(view: ClusterView, group: LineGroup) -> str:
 
 
 def server_label_width(view: ClusterView) -> int:
-    """Return the width of the longest possible label in a lab of real servers, or 0 in any other lab."""
+    """Return the width of the longest possible label in a cluster of third-party servers, or 0 in any other."""
     if not view.servers:
         return 0
     return max(len(count(len(view.servers), "server")), *(len(server.name) for server in view.servers))

@@ -98,14 +98,14 @@ class UserNodeTimeline(PollingTimeline):
             await self._redraw()
 
     def _build_branch(self) -> Branch:
-        """Return the diagram rows of the trace, followed by one row for each link that has waiting messages."""
+        """Return the diagram rows of the trace, then one row of waiting messages per (sender, receiver) pair."""
         branch = super()._build_branch()
         end = branch.step_count
         waiting = (DiagramRow(HELD, end, end, branch.length_us, link) for link in self._waiting_by_link)
         return replace(branch, rows=(*branch.rows, *waiting))
 
     def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
-        """Return the IDs of the waiting messages, grouped by link, oldest first."""
+        """Return the IDs of the waiting messages, grouped by sender and receiver, oldest first."""
         is_frozen = self._get_cluster_view().frozen
         links: dict[tuple[str, str], list[int]] = {}
         for number, record in sorted(self._debugger.run.undelivered.items()):

@@ -71,7 +71,10 @@ def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
 
 
 class _Outage(NamedTuple):
-    """An outage, and the pair that shows it. `ended_us` is 0 while it lasts. The observer "" means any other node."""
+    """An outage, and the pair of nodes to chart for it.
+
+    `ended_us` is 0 while the outage lasts. `pair.observer` is "" if any node other than the peer can be the observer.
+    """
 
     began_us: Micros
     ended_us: Micros

@@ -1,11 +1,12 @@
 """The RAFT LOGS pane: shows the voters' logs one above the other, so that differences between them stand out.
 
 Each voter has one row, its *lane*. Each log entry is drawn as the last digit of its term. For example, `1122┃2` is a
-log with two entries from term 1 and three from term 2, of which the first four are committed. An entry that conflicts
-with the current leader's log is drawn as `!`.
+log with two entries from term 1 and three from term 2, and the four entries before `┃` are committed. An entry that
+conflicts with the current leader's log is drawn as `!`.
 
-All lanes show the same range of log indexes, the *window*. A log is *lagging* if it ends before the window. Its lane
-shows its last entries instead. During a network partition, the lanes can be grouped by the *side* that each is on.
+All lanes show the same range of log indexes, the *window*. A log is *lagging* if it ends before the window. The lane of
+a lagging log shows the log's last entries instead of the window. During a network partition, the lanes can be grouped
+by *side* of the partition.
 """
 
 from __future__ import annotations
