@@ -35,7 +35,7 @@ class Quick:
     """The released interface of `RegisterChecker`: an incremental linearizability check of one register.
 
     Args:
-        state: The register's initial value.
+        state: The register's initial value. It is unrelated to the attribute `state`.
 
     Attributes:
         state: The verdict: "ok", "violated" or "unknown", or "" while the check is incomplete.

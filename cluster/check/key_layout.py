@@ -21,11 +21,14 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
 class KeyLayout(msgspec.Struct, frozen=True):
-    """The key layout of a history, identified by a line number that error messages can cite.
+    """The key layout of a history.
+
+    At most one attribute is nonzero, and it identifies the layout. If both are 0, the layout is "no key". The values
+    are line numbers, so that an error message can cite an example of the layout.
 
     Attributes:
-        key_field_line: In the "key field" layout, the first line that shows it. Otherwise 0.
-        key_in_value_line: In the "key in value" layout, the first line that shows it. Otherwise 0.
+        key_field_line: A line of the history that uses the "key field" layout, or 0.
+        key_in_value_line: A line of the history that uses the "key in value" layout, or 0.
     """
 
     key_field_line: int = 0

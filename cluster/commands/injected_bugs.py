@@ -25,7 +25,7 @@ class InjectedBug(msgspec.Struct, frozen=True):
     required_settings: tuple[tuple[str, str], ...] = ()
 
 
-# Commands that leave the leader and one follower on their own side of a partition: a minority of five voters.
+# Partitions the leader and one follower from the other nodes. With five voters, the leader is then in the minority.
 _ISOLATE_LEADER = ("partition leader,followers.1 | rest for 3s",)
 INJECTED_BUGS = {
     "ack_before_fsync": InjectedBug("acknowledges writes before fsync", ("disk all hang", "crash all", "heal")),

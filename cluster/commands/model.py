@@ -1,6 +1,7 @@
 """`Command`, the union of all operator command types, and its categories, such as `Fault` and `TimeCommand`.
 
-Each command type is declared with its verb in `cluster.commands.verbs`, and re-exported here.
+Each command type is declared in `cluster.commands.verbs`, and re-exported here. A *lab* is a local cluster that the
+user controls with these commands.
 """
 
 from __future__ import annotations
@@ -67,7 +68,8 @@ Command = (
 def active_duration_us(command: ExpiringCommand) -> Micros:
     """Return how long a command stays active unless it is healed.
 
-    A fault always has a limit. An `every` command without `for` has none, and the result is then 0.
+    The user sets the duration with a clause such as `for 3s`. Without that clause, a fault has a default duration, and
+    a `Repeat` (the `every` command) never expires. The result is 0 for a command that never expires.
     """
     if command.for_us or isinstance(command, Repeat):
         return command.for_us

@@ -26,7 +26,8 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
-    # The fault to which drops are attributed. `faultline export` writes it under its released name.
+    # The ID of the fault to which dropped messages are attributed. For backward compatibility, `faultline export`
+    # writes this field as "lease".
     fault_id: int = msgspec.field(default=0, name="lease")
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
@@ -46,7 +47,7 @@ class NodeFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
-    """The conditions that every process must apply: all link and node faults, and the speed of the lab's clock.
+    """The conditions that every process must apply: all link and node faults, and the cluster's clock speed.
 
     `version` increases with every change. A link or node that is not listed is healthy.
     """
@@ -54,7 +55,8 @@ class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
     version: int = 0
     links: tuple[LinkFault, ...] = ()
     nodes: tuple[NodeFault, ...] = ()
-    # The clock speed; 1.0 is real time. A change prompts the processes to reread it from their shared clock.
+    # The clock speed; 1.0 is real time. The processes read the speed from their shared clock. A change of this field
+    # only prompts them to read it again.
     pace: float = 1.0
 
 

@@ -79,7 +79,7 @@ class Link:
         self.fault = fault
 
     def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:
-        """Attribute held bytes, stalled connections or rejected connections to every partition of this link."""
+        """Count held bytes and stalled or rejected connections, for every partition that covers this link."""
         self.counters.held_bytes += held_bytes
         self.counters.stalled_connections += stalled
         self.counters.rejected_connections += rejected

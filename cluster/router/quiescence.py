@@ -1,6 +1,6 @@
 """Detects when a node has finished processing its input, so that the `step` command can pause it again.
 
-In a frozen lab, `step` delivers one message and resumes only its receiver.
+The user runs `step` while all nodes are paused. It delivers one message and resumes only the receiver.
 
 A node is *quiescent* if two consecutive samples show that it is idle: its stdin and stdout pipes are empty, no thread
 is runnable, and no thread has run between the samples. One sample is not enough, because it can be taken after one
@@ -23,7 +23,10 @@ SAMPLE_INTERVAL_US: Final[Micros] = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
 
 
 class QuiescenceWait:
-    """One wait for a node. Call `poll` at `due_us`. `request` is the number of the supervisor's request."""
+    """Waits for one node to become quiescent. Call `poll` whenever the time reaches the attribute `due_us`.
+
+    `request` is the ID of the control request that started the wait. The caller needs it to send the response.
+    """
 
     def __init__(self, request: int, pipes: NodePipes, now_us: Micros) -> None:
         self.request = request

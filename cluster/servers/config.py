@@ -252,7 +252,10 @@ def _parse_client(table: Table) -> Client | None:
 
 
 def _parse_probe(server: Table, key: str, pattern_keys: tuple[str, ...]) -> Probe | None:
-    """Parse the probe under `key`, if any. `pattern_keys` are its keys for regular expressions on the response."""
+    """Parse the probe under `key` ("ready" or "role"), if any.
+
+    `pattern_keys` lists the probe's TOML keys, such as "expect", that hold a regular expression for the response.
+    """
     if key not in server.values:
         return None
     table = server.get_table(key)
@@ -294,7 +297,10 @@ def _parse_files(table: Table) -> dict[str, str]:
 
 
 def _parse_each(table: Table) -> dict[str, EachTemplate]:
-    """Parse the `each` table. It defines the placeholders `{each.NAME}`, which repeat a template per instance."""
+    """Parse the `each` table, which defines the placeholders `{each.NAME}`.
+
+    For example, with `each.member = "{name}"`, the placeholder `{each.member}` expands to "etcd1,etcd2,etcd3".
+    """
     templates = {}
     for name, value in table.values.items():
         _check_name(table, name, name)

@@ -1,6 +1,7 @@
-"""Loads a recording made with `messages on` into a `RecordedRun`, which holds the trace that the debugger inspects.
+"""Loads the recording of a lab (a local cluster) for the debugger.
 
-The trace consists of the inputs that each node handled and the messages that it sent.
+The debugger inspects the *trace*: the inputs that each node handled and the messages that it sent. Built-in nodes
+record a trace only after the command `messages on`.
 """
 
 from __future__ import annotations
@@ -59,7 +60,10 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
 
 
 def load_observed_run(recording: Recording) -> ObservedRun:
-    """Load the recording of a lab of user-supplied nodes. Their messages are recorded as events, not as a trace."""
+    """Load the recording of a lab of user-supplied nodes.
+
+    Such nodes record no trace, so the result is built from the message events in the recording.
+    """
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     _reject_servers(opened, recording.path)

@@ -25,15 +25,15 @@ class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):
     snapshot_every: int  # entries between two snapshots
     snapshot_trailing: int  # entries that stay in the log after a snapshot
     clients: int
-    think_us: Micros
+    think_us: Micros  # a client's typical pause between two operations
     lease_reads: bool  # whether clients send lease reads; off with clock faults, which can make such reads stale
-    fault_kinds: tuple[str, ...]  # a subset of those that the setup allows
+    fault_kinds: tuple[str, ...]  # a subset of the kinds that the `Setup` (the options of the run) allows
     fault_gap_us: Micros  # the typical time between two faults
     fault_duration_us: Micros  # the typical duration of a fault
 
 
 def sample_environment(setup: Setup) -> SimEnvironment:
-    """Derive the environment from the seed, then apply the values that the setup sets explicitly."""
+    """Derive the environment from the seed, then override the values that `setup` specifies."""
     rng = SeededRng(setup.seed, "surroundings")
     latency_us = rng.choice((60, 200, 200, 1_000, 5_000))
     sampled = SimEnvironment(

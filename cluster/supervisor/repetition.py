@@ -22,7 +22,7 @@ class ExecuteCommand(Protocol):
 
 
 async def repeat(every: ActiveFault, fault_table: FaultTable, clock: LabClock, execute: ExecuteCommand) -> None:
-    """Execute the command of an `every` at its interval, for as long as the `every` is active."""
+    """Execute the repeated command once per interval, for as long as `every` is active."""
     assert isinstance(every.command, Repeat), "nothing else repeats"
     text = every.command.command.canonical()
     every_us = every.command.every_us

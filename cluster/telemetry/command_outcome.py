@@ -1,4 +1,7 @@
-"""The result of a lab command: outcome codes, which recordings and JSON reports store, and the matching exceptions."""
+"""The outcome codes of operator commands, such as `crash leader`, and the exceptions that map to those codes.
+
+Recordings and JSON reports store the codes.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,8 @@ class CommandOutcome(StrEnum):
     CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` schedule was cancelled
     NO_RESPONSE = "no_response"  # the run ended first
     NOT_RUN = "not_run"  # the run ended before the script line was due
-    # No command causes these two. They are reported as failed commands so that the user sees them as errors.
+    # The next two outcomes do not come from a command. They are reported like a failed command, so that the user sees
+    # an error.
     RECORDING_STOPPED = "recording_stopped"  # the recording hit a write error or its size limit
     HISTORY_STOPPED = "history_stopped"  # the client history file hit a write error or its size limit
 
@@ -36,7 +40,7 @@ class CommandResult(msgspec.Struct, frozen=True):
     outcome: CommandOutcome
     detail: str = ""
     value: str | None = None  # read by `get`; None if the key does not exist
-    fault: int = 0  # the ID of the fault or `every` that the command started, or 0
+    fault: int = 0  # the ID of the fault or the `every` schedule that the command started, or 0
 
 
 # A command raises `UsageError` to reject its input. The two exceptions below are subclasses only so that one handler

@@ -1,10 +1,10 @@
-"""How often the nodes of a lab report their state. The supervisor and the screens use the same interval."""
+"""How often the nodes of a cluster report their state. The supervisor and the UI use the same interval."""
 
 from __future__ import annotations
 
 from cluster.core.types import MS, Micros
 
-# In a larger lab, each node does less periodic work.
+# With more nodes than this, each node does its periodic work, such as state reports, less often.
 SMALL_LAB_NODES_MAX = 20
 
 

@@ -1,8 +1,8 @@
 """The client side of a watch: a stream of batches of key changes. A node sends only a few unacknowledged batches.
 
 Invariants:
-- A batch is acknowledged when the next is requested. A node stops sending to a slow consumer, and eventually cancels
-  its watch.
+- The stream acknowledges a batch only when the consumer requests the next one. A node therefore stops sending to a
+  slow consumer, and eventually cancels the watch.
 - A stream always ends with a reply: "ok" if closed, "fail" with the node's reason, or "unknown" on a lost connection.
 """
 

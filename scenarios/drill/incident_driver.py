@@ -1,8 +1,8 @@
-"""Runs the service during a drill of a catalog incident, such as `stale-lock-holder`, and applies changes to it.
+"""Runs the service during a drill of an incident, such as `stale-lock-holder`, and applies changes to the service.
 
-For each batch of the drill, the driver starts the service, runs its workload once, and collects the oracle's verdict.
-The service is healthy in the first (baseline) batches. The incident's failure is present in the remaining (affected)
-ones.
+A drill is a sequence of *batches*. In each batch, the driver starts the service, runs its workload once, and collects
+the verdict of the incident's checker. The service is healthy in the first batches, the *baseline* batches. The
+incident's failure is present in the remaining ones, the *affected* batches.
 
 The trainee can change settings and restart processes, and an instructor can inject faults. A setting change applies
 from the next batch, or at once if the spec marks the setting as live.
@@ -51,7 +51,7 @@ def spec_sections_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
 
 
 class IncidentDriver:
-    """The `Driver` for a catalog incident.
+    """The `Driver` for a drill of an incident from the catalog.
 
     Args:
         runs: The directory under which each batch writes its files.
@@ -205,7 +205,10 @@ class IncidentDriver:
 
     @property
     def needs_unmitigated_rerun(self) -> bool:
-        """Whether the first valid affected batch already ran with changes by the trainee."""
+        """Whether the first affected batch must be rerun to measure the failure without mitigations.
+
+        This is the case if the trainee changed a setting before the first valid affected batch ended.
+        """
         affected = self._journal.valid_affected_batches
         if not affected:
             return False
@@ -216,7 +219,7 @@ class IncidentDriver:
         return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
     async def measure_unmitigated_violations(self) -> int:
-        """Return the violation count of the first affected batch, after a rerun if `needs_unmitigated_rerun`."""
+        """Return the first affected batch's violation count without mitigations. Rerun the batch if needed."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return 0

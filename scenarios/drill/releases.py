@@ -1,8 +1,12 @@
 """Plans a drill's releases: setting changes that simulate deployments by other teams.
 
-- A *trigger* causes the incident. It changes a setting from its value in the spec's fixed variant to its value in the
-  broken variant. If an injected fault causes the incident, there is no trigger.
-- A *decoy* was measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
+An incident's spec has two sets of setting values: the *broken variant*, which fails, and the *fixed variant*. There are
+two kinds of release:
+
+- A *trigger* causes the incident. It changes a setting from its fixed value to its broken value. If an injected fault
+  causes the incident, there is no trigger.
+- A *decoy* is a change that is known from measurements to be harmless. Decoys teach the trainee that a recent change
+  is not necessarily the cause.
 """
 
 from __future__ import annotations
@@ -45,7 +49,10 @@ def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[SettingChange]) 
 def plan_decoys(
     spec: IncidentSpec, harmless: Sequence[SettingChange], baseline_batch_count: int, count: int, rng: random.Random
 ) -> Iterator[Decoy]:
-    """Yield up to `count` decoys from `harmless`, each for a different setting and no later than the incident."""
+    """Yield up to `count` decoys from `harmless`, each for a different setting.
+
+    The first `baseline_batch_count` batches precede the incident. Each decoy starts before or with the incident.
+    """
     # If a release causes the incident, all decoys start in the same batch as that release.
     first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}
@@ -57,7 +64,7 @@ def plan_decoys(
 
 
 def are_compatible(spec: IncidentSpec, changes: Iterable[SettingChange]) -> bool:
-    """Return whether the spec allows these changes to its broken settings at the same time."""
+    """Return whether the spec allows all of `changes` to be applied together to the broken variant."""
     try:
         resolve_settings(spec, "broken", changes)
     except UsageError:

@@ -1,7 +1,7 @@
 """An API gateway that rate-limits requests and forwards the admitted ones to an upstream service.
 
 An incident's own process module creates the limiters and then awaits `run`. The process argument `service` names the
-upstream process, which must serve the RPC method `serve(user, gateway, requests)`.
+upstream service's process, which must implement the RPC method `serve(user, gateway, requests)`.
 
 A pipeline is a batch of one user's requests that arrives in a single RPC call.
 

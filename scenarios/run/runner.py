@@ -1,10 +1,12 @@
 """Runs one incident with real processes and faults, and derives the verdict from its records.
 
-`run` is the entry point. It validates the options (`plan`), creates a directory for the records (`records_dir`), and
-starts the processes (`launch`).
+The *records* are the JSON lines that the processes write during the run. `run` is the entry point. It uses the sibling
+modules `plan` to validate the options, `records_dir` to create the records' directory, and `launch` to start the
+processes.
 
 Invariants:
-- The broken and fixed variants run the same faults and workload from the same seed. Only the settings differ.
+- An incident has a broken and a fixed variant, which differ only in their settings. For a given seed, both run the
+  same faults and workload.
 - The runner does not know the expected outcome. The incident's `oracle.py` finds violations in the records alone.
 - No process, port or working directory of the run remains afterwards, even if the runner is killed.
 """

@@ -3,6 +3,8 @@
 A record is a JSON line that a process writes during a run. A *source* selects records, and is written
 `FOLDER[/PROCESS]:KIND`. For example, `ledger/payd:charged` selects the records of kind `charged` in the file
 `ledger/payd.jsonl`. Without a process, as in `trace:lock.acquired`, a source covers the files of all processes.
+
+FOLDER is one of the three directories to which a run writes its records: `ledger`, `history` or `trace`.
 """
 
 from __future__ import annotations
@@ -95,7 +97,10 @@ def format_value(value: object) -> str:
 
 
 def evaluate_test(test: str, value: object) -> bool:
-    """Apply a test such as `> 1` to a value. Non-numbers support only `==` and `!=`. An empty test is false."""
+    """Return whether `value` passes a test such as `> 1`.
+
+    Values other than numbers support only `==` and `!=`. If `test` is "", the result is False.
+    """
     match = COMPARISON.match(test)
     if match is None:
         return False

@@ -4,7 +4,7 @@ The run writes its records (logs and histories) to files. The server streams the
 line, and executes the client's commands, such as `pause w1`.
 
 Invariants:
-- The record files are the only backlog, so a slow client costs the run no memory.
+- Unsent records stay in the files and are not queued in memory, so a slow client costs the run no memory.
 - Every command gets a response, and an invalid command never ends the run.
 """
 

@@ -23,6 +23,8 @@ def choose_incident(
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
     Args:
+        slug: The name of an incident, such as "stale-lock-holder", or "" to select one automatically.
+        family: The `--family` option, which limits the selection to one category of incidents, or "".
         seed: The `--seed` option, or None. If it is given, the practice history is ignored.
         effective_seed: The seed to use: `seed`, or a random one if that is None.
         any_incident: The `--random` option, which also ignores the practice history.

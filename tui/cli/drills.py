@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from scenarios.drill.saved_drill import SavedDrill
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
-UNNAMED_TRAINEE = "me"  # the person shown for a drill in the user's own history that has no trainee name
+UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were saved without a trainee name
 
 
 @click.command("drills")
@@ -99,7 +99,8 @@ def _load_own_results() -> ResultSet:
 def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
     """Build the JSON fields that `read_results` reads back.
 
-    `names` lists the person for each drill, because a name taken from a file name is not stored in the drill.
+    The field `names` lists each drill's trainee. It is needed because a trainee's name may come from the name of the
+    drill's file, and is then missing from the drill itself.
     """
     return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
 

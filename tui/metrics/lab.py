@@ -1,6 +1,6 @@
-"""The metrics of a lab of built-in or user-supplied nodes, derived from its `ClusterView`.
+"""The metrics of a lab (a local cluster of built-in or user-supplied nodes), derived from its `ClusterView`.
 
-They include the ground truth, such as the active faults, so a drill must not export them.
+An on-call drill must not export these metrics, because they would reveal the active faults to the trainee.
 """
 
 from __future__ import annotations

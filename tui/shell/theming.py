@@ -1,6 +1,7 @@
-"""Selects the active theme: the user's choice, or with "auto" the one that suits the terminal's background.
+"""Selects and applies the colour theme.
 
-A terminal that does not report its background colour is assumed to be dark.
+The user chooses a theme by name, or "auto" for a theme that suits the terminal's background. A terminal that does not
+report its background colour is assumed to be dark.
 """
 
 from __future__ import annotations

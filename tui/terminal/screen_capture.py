@@ -1,7 +1,8 @@
 """Reads a running app's screen as styled lines, for mirroring it to browsers.
 
 Invariants:
-- A `PrivateScreen` is never captured. Screens above it are not captured either, because they may be translucent.
+- A screen that shows secrets (a `PrivateScreen`) is never captured. Screens stacked above it are not captured either,
+  because they may be translucent.
 - Capturing does not change what the app writes to its terminal.
 """
 
@@ -38,7 +39,10 @@ def set_frame_callback(app: App[Any], callback: Callable[[], None]) -> None:
 
 
 def capture_screen(app: App[Any]) -> Capture | None:
-    """Capture the topmost public screen. Return None if the app is not running or is between two layouts."""
+    """Capture the topmost screen that is below every `PrivateScreen`.
+
+    Return None if the app is not running or is between two layouts.
+    """
     stack = list(app.screen_stack) if app.is_running else []
     private = next((index for index, screen in enumerate(stack) if isinstance(screen, PrivateScreen)), len(stack))
     if private == 0:

@@ -9,7 +9,8 @@ translates between them.
 
 Invariants:
 - The cluster is ready once a linearizable read through each node has succeeded.
-- A network fault is in effect once every running node has confirmed the new *fault plan*, the list of all such faults.
+- The nodes receive the list of active network faults, the *fault plan*. A new fault is in effect once every running
+  node has confirmed the updated plan.
 """
 
 from __future__ import annotations

@@ -1,9 +1,12 @@
-"""Answers `why violation` for the gossip invariants, such as a deleted key that survives on another node.
+"""Explains a violated gossip invariant, such as a deleted key that survives on another node.
+
+The explanation is the answer to the debugger command `why violation`.
 
 Each node publishes its own state, and every node holds a *copy* of it (an `EndpointSnapshot`). A violation concerns the
 *owner* of a state and the *holder* of a wrong copy. The answer compares the holder's copy with the owner's own copy.
 
-Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input.
+Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input. A *step* is one numbered event of
+the trace.
 """
 
 from __future__ import annotations
@@ -78,7 +81,7 @@ def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator
 def _list_copy_history(
     trace: RunTrace, holder: NodeId, owner: NodeId, until_step: int
 ) -> list[tuple[Turn, EndpointSnapshot]]:
-    """List the recorded states of the copy at `holder`, oldest first, each with the turn that reported it."""
+    """List (turn, copy) for each turn in which `holder` reported its copy of the owner's state, oldest first."""
     return [
         (turn, endpoint)
         for turn in trace.turns_of(holder, until_step)

@@ -1,9 +1,11 @@
 """Reconstructs each node's Raft log from a trace, so that the debugger can look up an entry's term at any step.
 
-Only the terms of the entries are tracked, not their contents. Term 0 means unknown.
+Only the terms of the entries are tracked, not their contents. An unknown term is stored as 0.
 
-A *turn* is one node's handling of one input, and a *step* is one numbered event of the trace. In this module, a *run*
-is a range of consecutive entries with the same term: `((1, 1), (5, 2))` means term 1 from index 1, and term 2 from 5.
+A *turn* is one node's handling of one input, and a *step* is one numbered event of the trace.
+
+The terms are run-length encoded. A *run* is a range of consecutive entries with the same term, stored as (first index,
+term). For example, `((1, 1), (5, 2))` means that entries 1 to 4 have term 1, and the later entries have term 2.
 """
 
 from __future__ import annotations
@@ -91,7 +93,7 @@ class LogReplay:
         return states[: bisect_right(states, until_step, key=_step)]
 
     def state_at(self, node: NodeId, step: int) -> LogState:
-        """Return the state of a node's log after `step`."""
+        """Return the state of a node's log as of `step`, including any change made in that step."""
         states = self._logs.get(node, [])
         position = bisect_right(states, step, key=_step)
         return states[position - 1] if position else EMPTY_LOG

@@ -5,8 +5,10 @@
     4  :fail  :read  nil  the store did not answer
 
 Older Jepsen releases log through `jepsen.util` and newer ones through `jepsen.print`; some forks put a bracketed time
-before the process. The error is free text and may continue on the following lines. On `:fail` or `:info`, a keyword
-value such as `:timed-out` is the error.
+before the process.
+
+The column `f` is the name of the operation. The error is free text and may continue on the following lines. A `:fail`
+or `:info` line may instead have its error in the value column, as a keyword such as `:timed-out`.
 
 Invariants:
 - In a log, other loggers' lines are skipped and counted, but a line that resembles an operation must parse.
@@ -52,7 +54,7 @@ OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
 # because skipping it could change the verdict. None of them matches the `:type :ok` of a logged map.
 # A type followed by an operation name, as in `my.logger - 4 :ok :read 1`.
 _TYPE_THEN_F = re.compile(rf"(?<!:type)(?<![{BLANK}])[{BLANK}]+:(?:invoke|ok|fail|info)[{BLANK}]+:\w", re.IGNORECASE)
-# A type anywhere, as in `jepsen.util - :ok`.
+# A type keyword anywhere in the line, as in `jepsen.util - :ok`.
 _BARE_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
 # A process column at the start of the message, as in `jepsen.util - 4 :read`.
 _LEADING_PROCESS = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")

@@ -12,7 +12,8 @@ from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LabOpened, NodeState
 
-# The deadline for stepping down, in minimum election timeouts. In every profile this is twice the maximum timeout.
+# The deadline for stepping down, as a multiple of the minimum election timeout. In every timing profile (`--profile`),
+# the deadline equals twice the maximum election timeout.
 STEP_DOWN_TIMEOUTS = 4
 
 

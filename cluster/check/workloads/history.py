@@ -2,7 +2,8 @@
 
 An operation is *indefinite* if its outcome is `info`: it may or may not have taken effect.
 
-The values are those that Maelstrom and Jepsen write. An array may be a list or a tuple.
+The table shows the values of each operation, in the format of Maelstrom and Jepsen. `f` is the name of the operation.
+A JSON array may be a Python list or a tuple.
 
     workload         f                       invocation value        value of an `ok` completion
     echo             echo                    payload                 the response body: {"echo": payload}
@@ -44,7 +45,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         invoked_at: The position of the invocation among all records. Positions define the real-time order.
         line: The line of the invocation in the history file, or its 1-based record number.
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
-        outcome: `info` until the operation completes, and if its effect is unknown.
+        outcome: "ok", "fail" or "info" (effect unknown). A pending operation is also "info".
         result: The value of an `ok` completion.
         completed_at: The position of an `ok` or `fail` completion, otherwise `NEVER`.
         completion_line: Like `line`, for the completion; 0 if there is none.

@@ -42,7 +42,8 @@ from cluster.core.kv.ops import (
 )
 from cluster.core.types import KEY_BYTES_MAX, SECOND, VALUE_BYTES_MAX, Micros
 
-# Transaction limits. The number of steps is etcd's default. The size leaves room for other entries in an AppendEntries.
+# The limit on a transaction's steps equals etcd's default. The limit on its bytes leaves room for other log entries in
+# the same AppendEntries message.
 TXN_STEPS_MAX = 128
 TXN_BYTES_MAX = 512 * 1024
 RANGE_KEYS_MAX = 10_000

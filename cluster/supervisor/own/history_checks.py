@@ -24,7 +24,7 @@ from cluster.telemetry.specs import UserNodeOptions
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
 VALUE_BYTES_MAX = 128 * 1024 * 1024
-# The width and the number of the lines that list lost values in the explanation of an anomaly.
+# If the cluster lost values, the report lists them. These limits apply to the line width and line count of that list.
 _LOST_LINE_CHARS_MAX = 100
 _LOST_LINES_MAX = 40
 _OUTCOMES: dict[str, Outcome] = {"ok": "ok", "fail": "fail", "info": "info"}
@@ -103,7 +103,10 @@ class BatchCheck:
 
 
 def _explain_anomaly(anomaly: Anomaly) -> list[str]:
-    """Return an anomaly's summary and witness, and the lost values if they are too many for the summary."""
+    """Return the lines that summarize an anomaly and show the operations that prove it.
+
+    For a "lost" anomaly, also list the lost values if they do not fit on one line.
+    """
     lines = explain_anomaly(anomaly, _format_time_span)
     values = ", ".join(map(str, anomaly.details.get("elements", ())))
     if anomaly.name == "lost" and len(values) > _LOST_LINE_CHARS_MAX:

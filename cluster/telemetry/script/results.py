@@ -1,5 +1,7 @@
 """Collects the outcome of every line of a lab script, for the report and the exit code.
 
+A *lab* is a local cluster. A script is a list of commands for it, such as `crash leader`.
+
 A line may be executed many times: the script command `every` repeats a command, and `faultline sim` runs the script
 once per seed. Each execution has a *result*, which includes its *outcome*, such as done or rejected. The line's overall
 outcome is the first of these that applies:
@@ -167,6 +169,6 @@ class ScriptTracker:
 def repetition_client_name(fault: int) -> str:
     """Return the client name under which an `every` command submits its repetitions.
 
-    The lab tracks a running `every` command like a fault. `fault` is the fault ID that it assigned to the command.
+    `fault` is the ID of the `every` command. The lab tracks such a command like a fault, so it has a fault ID.
     """
     return f"#{fault}"

@@ -1,4 +1,4 @@
-"""The service behind the gateways. It serves every request that reaches it, in both variants.
+"""The service behind the gateways. It serves every request that reaches it, with or without the fix.
 
 Runs as the process `downstream` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
 separately.

@@ -12,9 +12,12 @@ Violations:
 - A product page shows the wrong stock after the shops have synced.
 - An order is rejected on its last attempt while units remain. This violation's rule name is "sent_away".
 
-Coverage (required for a conclusive run): both shops showed full stock at first, and every first attempt was made during
-the partition. To pass, every order must also get a response and each confirmed order must reach the warehouse once. If
-a fix is enabled and orders exceed the stock, at least one order must be rejected.
+Coverage (required for a conclusive run): both shops showed full stock at first, and the first attempt of every order
+was made during the partition.
+
+A passing run must also meet these conditions:
+- Every order gets a response, and each confirmed order reaches the warehouse once.
+- If a fix is enabled and the orders exceed the stock, at least one order is rejected.
 """
 
 from __future__ import annotations
@@ -77,7 +80,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _expected_orders(workload: list[dict[str, str]], customers_setting: str) -> dict[str, str]:
-    """Map each expected order to its shop, for a `customers` setting such as "20+15"."""
+    """Map each expected order to its shop. The setting "20+15" means 20 orders in Europe and 15 in America."""
     shops = dict[str, str]()
     for shop, count in zip(SHOPS, customers_setting.split("+"), strict=True):
         shops |= {

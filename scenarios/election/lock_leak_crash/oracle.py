@@ -13,8 +13,8 @@ Violations:
 - A unit is sold twice, or held by two running owners at once.
 - The ledger and the shopper disagree about a sale.
 
-Coverage (required for a conclusive run): w1 exited with exactly five holds, one checkout took more than twice the TTL,
-and w1's product was requested repeatedly afterwards.
+Coverage (required for a conclusive run): w1 exited with exactly five holds, one checkout took more than twice a hold's
+TTL, and w1's product was requested repeatedly afterwards.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ CRASHED_WORKER = "w1"
 LEAKED_SKU = "sku3"  # the product whose units w1 holds when it crashes
 UNITS_PER_PRODUCT = 5
 EXPIRY_GRACE_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
-HOLD_TTL_NS = 2_000_000_000  # at time scale 1
+HOLD_TTL_NS = 2_000_000_000  # before the run's time scale (a factor on all durations) is applied
 LATE_REQUESTS_MIN = 10  # purchases of `LEAKED_SKU` that must be attempted after the grace period
 _HOLD_END_KINDS = ("sold", "released", "lost", "reaped")
 _NEVER_NS = 2**63  # the time of an event that did not happen; later than any real time

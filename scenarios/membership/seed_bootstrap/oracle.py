@@ -151,7 +151,7 @@ def _build_outage_violation(
 ) -> Violation:
     """Return the violation for one second of the outage, citing the first probe in it.
 
-    `outage_second` counts from 0, and `second_ns` is the length of a second at the run's time scale.
+    `outage_second` counts from 0. A run may scale all durations, so `second_ns` gives the real length of one second.
     """
     where = [
         round_.probes[0].where

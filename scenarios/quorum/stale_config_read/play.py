@@ -2,9 +2,9 @@
 
 In this incident, a partitioned member of an etcd-style store serves outdated configuration.
 
-Workload: 50 services, 20 in the partitioned member's rack.
+The workload is 50 services that read the configuration, 20 of which are in the partitioned member's rack.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the read mode.
+A metamorphic case reruns the incident with other settings and predicts the verdict. These cases vary how services read.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"service": f"svc-{number}", **service} for number, service in zip(numbers, services, strict=True)]
 
 
-# Each case starts from the broken variant.
+# Each case overrides some of the settings with which the incident fails (its broken variant).
 METAMORPHIC = (
     MetamorphicCase(
         name="lease reads on the leader",

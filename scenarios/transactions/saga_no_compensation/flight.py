@@ -3,8 +3,9 @@
 Runs as the process `flight` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-Broken variant (choreography): this process subscribes to booking requests and publishes an event for each booked
-flight. Fixed variant: the orchestrator calls it, and repeated steps are idempotent. It never runs out of seats.
+In the broken variant of the incident, this process subscribes to booking requests and publishes an event for each
+booked flight (choreography). In the fixed variant, a saga orchestrator calls this process, and the calls are
+idempotent. The airline never runs out of seats.
 """
 
 from __future__ import annotations

@@ -11,9 +11,12 @@ from tui.modes.debugger.view import DebugView
 
 
 class Destination(msgspec.Struct, frozen=True):
-    """The position to select after a command.
+    """The position that the debugger screen selects after a command.
 
-    It is the last row if `is_newest_row` is true. Otherwise, it is `step` and the message ID `message` (0 for none).
+    Attributes:
+        step: The number of the trace event to select.
+        message: The ID of the message to select, or 0 for none.
+        is_newest_row: Whether to select the last row instead of `step` and `message`.
     """
 
     step: int

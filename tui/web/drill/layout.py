@@ -1,4 +1,7 @@
-"""Arranges the panes of a browser console, as `tui.modes.drill.screens` and its stylesheet do in a terminal.
+"""Arranges the panes of an on-call drill for display in a browser.
+
+The layout follows the terminal's (see `tui.modes.drill.screens` and its stylesheet). The trainee works in the *console*
+during the drill, and reviews the drill afterwards in the *debrief*.
 
 The body of the screen is a stack of *bands*, and each band is a row of framed panes of the same height.
 """

@@ -1,6 +1,7 @@
-"""Adds `--share` to the dashboard, as a mode (a dashboard feature) with one key and one dialog but no screen.
+"""Implements `--share`, which lets browsers see a read-only mirror of the dashboard at a secret URL, the *link*.
 
-The dialog shows the *link*: a secret URL at which browsers see a read-only mirror of the dashboard.
+Like other dashboard features, sharing is a `Mode`. It has no screen of its own, only a key that opens a dialog with
+the link.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class ShareState(ModeState, frozen=True):
 
 
 class ShareController(Controller):
-    """Opens the links dialog, and keeps the viewer count up to date."""
+    """Opens the dialog that shows the link, and keeps the viewer count up to date."""
 
     def __init__(self, context: Context, links: LinkTable, link: Link) -> None:
         super().__init__(context)
@@ -58,7 +59,7 @@ class ShareController(Controller):
 
 
 class MirrorMode(Mode[ShareController]):
-    """Creates the mirror's link in `links`, and opens the dialog at startup."""
+    """Adds the mirror's link to the table `links`, and opens the dialog at startup."""
 
     name = "share"
     screens = {}

@@ -17,7 +17,11 @@ from tui.widgets.log_cells import term_style
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`: digits are terms, `▒` no leader, `┼` a fault, `●` the selection."""
+    """Render the bar, as in ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`.
+
+    In the bar, a digit is a leader term, `▒` is a period without a leader, `┼` is a fault, and `●` is the selected
+    step. The text after the bar gives the time of that step and the length of the run.
+    """
     branch = view.branch
     at_us = selection.selected_time_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "

@@ -15,7 +15,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def rows_per_pin(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
-    """Render each pin with its reference, such as `4:ledger/payd:12`, and text. `selected` is the cursor's index."""
+    """Render each pin's location and text. `selected` is the index of the pin under the cursor.
+
+    The location `4:ledger/payd:12` means line 12 of the log `ledger/payd` in the drill's fourth workload run.
+    """
     if not view.pins:
         return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]
     result = []

@@ -22,8 +22,10 @@ BATCH_GLYPHS = {
 def batch_status(batch: BatchView | DebriefedBatch) -> Span:
     """Return a batch's status label.
 
-    The label is `✓` if no customer was affected, and `✖10` for a customer impact of 10. `↓40%` means no violations, but
-    only 40% of the requests served. `?` means that the batch was not scored.
+    - `✓`: No customer was affected.
+    - `✖10`: The batch violated correctness, with a customer impact of 10.
+    - `↓40%`: The batch had no violations, but served only 40% of the requests.
+    - `?`: The batch was not scored.
     """
     glyph, style = BATCH_GLYPHS[batch.state]
     if batch.state == BatchState.IMPACTED and not batch.violations:

@@ -1,4 +1,7 @@
-"""Draws a process's lane (line) of the timeline: when it was up, paused or down, and when it wrote records."""
+"""Draws the *lanes* of an incident's timeline, one row per process.
+
+A lane shows when the process was up, paused or down, and when it wrote log records.
+"""
 
 from __future__ import annotations
 

@@ -28,7 +28,10 @@ NAME_WIDTH_MAX = 24
 
 
 def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[Line]:
-    """Render the table of `run`, aligned with the tables of `all_runs`, the broken and the fixed run."""
+    """Render the table of `run`.
+
+    `all_runs` holds the incident's runs with and without the fix. Their tables get the same rows and column widths.
+    """
     all_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
     rows_are_processes = run.view_spec.row_field == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names

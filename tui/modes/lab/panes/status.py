@@ -17,7 +17,8 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the status row, or a getting-started hint for a new user.
 
     From left to right, the row shows:
-    - The target nodes and whether the fault keys are disarmed, or "observer" for a read-only client.
+    - The nodes that the fault-injection keys act on, and "disarmed" if those keys are disabled. A read-only client
+      shows "observer" instead.
     - The filter, if any.
     - The last command and the undo action. A recent leader change temporarily replaces both.
     """

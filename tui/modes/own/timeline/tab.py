@@ -86,7 +86,7 @@ class _WaitingMessageAutoScroll(AutoScroll):
     def _next_selection(self, new_view: DebugView) -> DebuggerState:
         """Return the screen's state with the row to select in `new_view`, the redrawn timeline.
 
-        If the user has scrolled back to an earlier row, it stays selected. Otherwise, select the first that exists:
+        If the user has scrolled back to an earlier row, it stays selected. Otherwise, select the first row that exists:
         1. The selected message, if it is waiting.
         2. The waiting message at which a breakpoint froze the lab.
         3. The oldest waiting message.

@@ -23,7 +23,8 @@ from tui.widgets.drawing.canvas import Canvas
 
 # The height of the threshold line, as a share of the plot's height.
 THRESHOLD_HEIGHT_FRACTION = 0.7
-# The six glyphs of a curve: horizontal, vertical, bottom and top corner of a rise, top and bottom corner of a fall.
+# Each string has the six glyphs that draw a curve, in this order: the horizontal line, the vertical line, the two
+# corners of a step up (bottom, top), and the two corners of a step down (top, bottom).
 HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
 HEAVY_LINE_ASCII = "######"

@@ -2,7 +2,7 @@
 
 The match index is the highest log entry known to be on the follower. The next index is the next entry to send to it.
 
-All numbers come from the leader's report. The status glyph and the cause of any lag come from the follower's actual
+All numbers are reported by the leader. The status glyph and the cause of any lag come from the follower's actual
 state, which the leader may not know. `✓` marks followers that have all committed entries.
 """
 
