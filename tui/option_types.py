@@ -2,7 +2,8 @@
 
 Invariants:
 - A value that click's built-in types accept has the same meaning here. These types only accept more spellings.
-- An ambiguous value is rejected, and the error shows an unambiguous spelling for each possible meaning.
+- An ambiguous value is rejected, and the error shows an unambiguous spelling for each possible meaning. For
+  example, `1,500s` could mean `1.5s` or `1500s`.
 """
 
 from __future__ import annotations
@@ -130,5 +131,5 @@ set_option = click.option(
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:
-    """Return the name in `known` of which `text` is a variant spelling. If there is none, return `text` unchanged."""
+    """Return the name in `known` that matches `text` apart from case and separators, or else `text` unchanged."""
     return match_name(text, known) or text

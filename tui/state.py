@@ -134,7 +134,7 @@ class UiState(msgspec.Struct, frozen=True):
         colour: Whether to use colors.
         presenting: Whether the dashboard is laid out for showing to an audience.
         pressed: The latest key presses with their labels, which are shown while `presenting` is set.
-        mode: The title bar's label for the data source, "LIVE" or "REPLAY". (`screen` selects the feature.)
+        mode: The title bar's label for the data source, "LIVE" or "REPLAY". It is unrelated to `ModeState`.
         speed: The speed of a replay.
         paused: Whether a replay is paused.
         status: The last command and its response.
@@ -143,7 +143,7 @@ class UiState(msgspec.Struct, frozen=True):
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
         tabs: The tabs in the title bar.
-        records: The state of each mode that has changed its defaults. Read it with `mode_state`.
+        records: One `ModeState` for each mode whose state has been changed. Read them with `mode_state`.
     """
 
     screen: str = HOME_SCREEN

@@ -1,8 +1,8 @@
 """Checks whether one key's history is linearizable, by a depth-first search from each possible initial value in turn.
 
-The search is *blocked* at the first completion that it has not been able to linearize. Trying every order of the
-earlier operations can take too long. If the search stays blocked, it therefore *probes*: it tries to prove a violation
-from only the operations near that completion.
+Each operation has an invocation and a *completion* (its response). The search is *blocked* at the earliest completion
+that no order tried so far can explain. Trying every order of the earlier operations can take too long. A search that
+stays blocked therefore *probes*: it tries to prove a violation from only the operations near that completion.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ class KeySearch:
         return KeyResult(UNKNOWN, unknown_reason=reason)
 
     def _probe_if_blocked(self, blocked_position: Position) -> KeyResult | None:
-        """Probe once if the search has long been blocked here. Return a result if that proves a violation."""
+        """Probe once if the search has long been blocked at this position. Return the violation, if one is proved."""
         if blocked_position != self._blocked_at:
             self._blocked_at = blocked_position
             self._blocked_calls = 0

@@ -1,8 +1,8 @@
 """Normalizes typed or pasted commands: typographic punctuation, invisible characters, quotes and letter case.
 
 Invariants:
-- Characters are replaced one for one, so error columns match the original text.
-- Only unambiguous variants are normalized. Ambiguous input is left for the parser to reject.
+- Characters are replaced one for one, so the column of a parse error is also valid in the original text.
+- Only unambiguous spellings are normalized. Ambiguous input is left for the parser to reject.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def strip_quotes(text: str) -> str:
 
 
 def strip_outer_quotes(text: str) -> str:
-    """Remove quotes that enclose the whole line, and keep the columns unchanged."""
+    """Remove quotes that enclose the whole line. The opening quote becomes a space, so that the text does not move."""
     found = _QUOTED_LINE.match(normalize_characters(text))
     if found is None:
         return text
@@ -61,7 +61,10 @@ def strip_outer_quotes(text: str) -> str:
 
 
 def match_name(text: str, known: Iterable[str]) -> str | None:
-    """Return the name in `known` that matches exactly, or uniquely ignoring case and separators. Otherwise None."""
+    """Return the name in `known` that `text` spells, or None if there is none or the match is ambiguous.
+
+    An exact match wins. Otherwise, case is ignored and separators are interchangeable: "Pre Vote" matches "pre-vote".
+    """
     names = list(known)
     if text in names:
         return text

@@ -1,4 +1,4 @@
-"""Target expressions: the nodes, roles and links that a command names, before they are resolved."""
+"""Target expressions: the nodes, roles and network links that a command names, before they are resolved to node IDs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import msgspec
 ROLES = ("leader", "followers", "any", "minority", "majority", "rest", "all")
 
 # The targets of a command, in the order given. Each is a node ("n3"), one of `ROLES`, the Nth running follower
-# ("followers.2"), or the Nth voter after the leader ("leader+1").
+# ("followers.2"), or the voter N places after the leader in the list of voters ("leader+1").
 Targets = tuple[str, ...]
 
 

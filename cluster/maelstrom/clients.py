@@ -41,7 +41,7 @@ LATE_RESPONSE_WINDOW_US: Final[Micros] = 5 * SECOND
 SETUP_CLIENT: Final = "c0"
 
 _CLIENT_NAME = re.compile(r"c(0|[1-9][0-9]{0,8})\Z")
-# A history line must fit in one frame of a recording.
+# History lines are saved in the run's recording file, whose format limits the size of a record.
 _VALUE_BYTES_MAX = 3 * 1024 * 1024
 
 # Receives the outcome ("ok", "fail" or "info"), and the value or the error.
@@ -80,8 +80,8 @@ class Clients:
         route: Maps a client's assigned node to the node that gets its next request. If it returns None, the request
             fails with "no leader".
         unsolicited: For each node, the number of its responses that matched no request.
-        silent_since_us: For each node that has produced no output since a request, the lab time of the earliest such
-            request. The caller removes the entry when the node produces output.
+        silent_since_us: For each node that has produced no output since a request, when the earliest such request
+            was sent. The caller removes the entry when the node produces output.
     """
 
     def __init__(self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox) -> None:

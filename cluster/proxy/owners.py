@@ -1,7 +1,8 @@
-"""Identifies the local process at the other end of a TCP connection, so that a proxy can apply per-link faults.
+"""Identifies the local process at the other end of a TCP connection, so that a proxy knows which node connected.
 
-An etcd member advertises one address to all its peers, and not every peer request names its sender. Only the kernel
-can attribute every connection. A lookup can take milliseconds, so call these functions in a thread.
+The proxy needs the sender to apply a fault between two nodes, such as a partition of n1 from n2. The traffic does not
+always reveal the sender: all peers of an etcd member connect to the same address, and some of their requests are
+anonymous. This module therefore queries the kernel. A lookup can take milliseconds, so run it in a thread.
 """
 
 from __future__ import annotations

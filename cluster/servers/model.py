@@ -29,7 +29,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
         payload: The text to send over TCP or in an HTTP POST. With None, TCP sends nothing and HTTP uses GET.
         expect: Matches when the server is ready. With "", a TCP connection or an HTTP status 2xx is enough.
         leader: Matches when the server is a leader.
-        term: Captures the server's election term in its first group. With "", the term is unknown.
+        term: Captures the server's election term in the first pair of parentheses. With "", the term is unknown.
     """
 
     url: str
@@ -91,7 +91,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         files: The contents of the files to write before the first start, by path relative to the data directory.
         depends_on: The IDs of the servers that must be ready before this one starts.
         ports: The names of the ports to allocate.
-        proxied: The names in `ports` that also need a proxy.
+        proxied: The names of the ports that get a proxy in front of them, to inject network faults.
         each: The templates for `{each.NAME}` placeholders, by NAME.
         ready: The readiness probe. None if the server has no ports; it is then ready as soon as it has started.
         role: The probe that reports whether the server is a leader, if any.

@@ -2,8 +2,8 @@
 
 Invariants:
 - Log lines are not stored. The search derives them from the events as playback does, so both see the same lines.
-- Memory is bounded: every match is counted, but a match's timestamp is stored only if it is not too close to the
-  previously stored one.
+- Memory is bounded: every match is counted, but its timestamp is stored only if it is far enough from the last stored
+  one. The minimum distance is the recording's duration divided by `POSITIONS_MAX`.
 """
 
 from __future__ import annotations

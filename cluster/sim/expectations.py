@@ -26,7 +26,9 @@ class _Opener(NamedTuple):
     """The script line that opened an expectation."""
 
     on_result: Callable[[CommandResult], None]
-    repetition_id: int | None  # an `every` line's id in the fault table, which lists it so that `heal` can stop it
+    # The id of the `every` command, if any. The command is listed under this id among the active faults, so that `heal`
+    # can stop it.
+    repetition_id: int | None
 
 
 class OpenExpectations:
@@ -92,7 +94,10 @@ class OpenExpectations:
             self._raise_first_miss(violation)
 
     def _close_and_defer_miss(self, check: ExpectationCheck, result: CommandResult) -> None:
-        """Close an expectation, and raise a miss in a later step, so that it cannot interrupt a node's input."""
+        """Close an expectation. If it was missed, schedule `ViolationFound` for a later step of the simulation.
+
+        Raising at once could interrupt a node while it handles an input.
+        """
         if (violation := self._close(check, result)) is not None:
             self._world.call_later(0, self._raise_first_miss, violation)
 

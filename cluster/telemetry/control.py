@@ -4,7 +4,8 @@ Three kinds of process connect: nodes, *workload clients*, which generate load, 
 dashboard. Each has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in
 both directions. The first frame must be `Hello`.
 
-The `tag` of each message is a released wire value, and does not follow renames of its class.
+A message's `tag` identifies its type on the wire. Tags stay fixed for compatibility, so many differ from the class
+name. A `request` field is a number that matches a response to its request.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
 
     kind: str  # "node", "client" (a workload client) or "seat" (an attached client)
     name: str
-    epoch: int = 0  # a node's `NodeSpec.epoch`
+    epoch: int = 0  # for a node, a number that increases each time the node is started
     observer: bool = False  # whether an attached client is read-only
     version: int = 1  # of this protocol
 
@@ -44,7 +45,7 @@ class SetFaultPlan(msgspec.Struct, frozen=True, array_like=True, tag="set-plan")
 
 
 class SetRaftPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
-    """Changes the Raft policy of a running node. After a restart, the policy in `NodeSpec` applies."""
+    """Changes the Raft settings of a running node. After a restart, the settings in its `NodeSpec` apply."""
 
     raft: RaftPolicy
 
@@ -134,8 +135,8 @@ class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
 class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
     """`node` has stopped at a breakpoint, before handling `message` from `sender`.
 
-    If `message` is None, the breakpoint matched an effect, such as a role change, and the node stopped after that
-    effect. The supervisor forwards this message to the attached clients that subscribe to the trace.
+    If `message` is None, the breakpoint matched a local event, such as a role change, and the node stopped after that
+    event. The supervisor forwards `BreakpointReached` to the attached clients that subscribe to the trace.
     """
 
     node: NodeId
@@ -187,7 +188,7 @@ class AckedWritesResult(msgspec.Struct, frozen=True, array_like=True, tag="count
 class RunOperation(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     """Requests that a workload client run an operator's `put` or `get`, retrying for up to `within_us`.
 
-    `mode` is the read mode of a `get`.
+    `mode` is the consistency of a `get`, such as "linearizable".
     """
 
     request: int

@@ -1,4 +1,4 @@
-"""Describes the servers of a lab that runs a server file (`faultline own etcd.toml`).
+"""Describes the real servers, such as etcd, that a lab runs from a TOML *server file* (`faultline own etcd.toml`).
 
 Events and views identify each server by its node ID: n1, n2 and so on, in file order. `LabOpened.servers` maps those
 IDs to the names and addresses. Recordings decode these structs by position: append new fields, and give them defaults.
@@ -36,7 +36,7 @@ class ServerPort(msgspec.Struct, frozen=True, array_like=True):
     def proxy_address(self) -> str:
         """The address of the proxy, or "" if there is none.
 
-        Partitions block only the proxy's connections from other servers, never those from clients.
+        During a partition, the proxy blocks only connections from other servers. Clients can still connect.
         """
         return f"{LOOPBACK}:{self.proxy_port}" if self.proxy_port else ""
 

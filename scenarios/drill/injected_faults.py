@@ -29,8 +29,8 @@ class FaultPeriod(msgspec.Struct, frozen=True):
 
     Attributes:
         until_ns: None if the fault lasted until the workload ended.
-        processes: The processes that it affected; empty for a link fault.
-        hits: For a fault that stalls individual requests, or drops or delays their responses, how many it affected.
+        processes: The processes that it affected; empty for a network fault.
+        hits: The number of affected requests, for a fault that acts on single requests, such as dropping responses.
     """
 
     fault: Fault
@@ -44,7 +44,7 @@ class FaultPeriod(msgspec.Struct, frozen=True):
 
     @property
     def links(self) -> list[str]:
-        """The affected links, each written `A > B`, or `A | B` if both directions are affected."""
+        """The affected network links, each written `A > B`, or `A | B` if both directions are affected."""
         sides = parse_link_target(self.fault.target)
         if sides is None:
             return []

@@ -89,9 +89,10 @@ def _list_files(path: Path) -> list[Path]:
 
 
 def find_spec(drill: SavedDrill) -> IncidentSpec | None:
-    """Return the incident spec that was saved with a drill.
+    """Return the spec (the incident's definition) that was saved with a drill.
 
-    Version 1 of the file format has no spec. In that case, return the installed incident's spec, or None.
+    Version 1 of the file format has no spec, so the installed incident's spec is used. Return None if that incident is
+    not installed.
     """
     plan = drill.log.plan
     if drill.spec is not None:
@@ -105,7 +106,7 @@ def find_spec(drill: SavedDrill) -> IncidentSpec | None:
 
 
 def spec_for_reports(drill: SavedDrill) -> IncidentSpec:
-    """Return the drill's spec, or else one that has only the incident's name."""
+    """Return the result of `find_spec`. If that is None, return a placeholder spec with only the incident's name."""
     slug = drill.log.plan.slug
     return find_spec(drill) or IncidentSpec(
         scenario=ScenarioInfo(slug, title=slug), processes=(), settings=(), drill=DrillSpec()
@@ -113,7 +114,7 @@ def spec_for_reports(drill: SavedDrill) -> IncidentSpec:
 
 
 def _drill_digest(drill: SavedDrill) -> bytes:
-    """Return a digest that is equal for copies of one drill, even if their name or score was edited."""
+    """Return a digest that is equal for copies of one drill, even if the person's name or the score was edited."""
     return hashlib.sha256(msgspec.json.encode((drill.at_s, drill.log), order="deterministic")).digest()
 
 

@@ -1,6 +1,7 @@
-"""An observer process that dumps the run's Redis keys to its ledger for the oracle to check, and then deletes them.
+"""A process that records the Redis keys of an incident run, and then deletes them.
 
-It writes one `key` record (`key`, `value`, `left_ms`) per key, followed by a `dumped` record with the count.
+The records go to the process's *ledger*, a JSON lines file that the incident's checker reads after the run. The process
+writes one `key` record (`key`, `value`, `left_ms`) per key, followed by a `dumped` record with the count.
 `left_ms` is the key's remaining TTL, or -1 if it never expires.
 
 Invariants:

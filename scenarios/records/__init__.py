@@ -1,7 +1,9 @@
 """Reads the files that an incident run recorded: ledgers, client histories, traces and the fault log.
 
-This is the API for an incident's `oracle.py`, which may read nothing else. The files are described in
-`scenarios.records.reader`.
+A *ledger* lists the side effects that a service performed, such as charges. A *history* lists a client's requests and
+responses. A *trace* lists the events that a process reports about itself. See `scenarios.records.reader` for details.
+
+This is the API for an incident's `oracle.py`, which checks a finished run for violations and may read nothing else.
 """
 
 from __future__ import annotations

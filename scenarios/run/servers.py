@@ -3,8 +3,10 @@
 A backend is a named service in the incident spec, such as `kv`. A server is one of its processes, such as `kv1`. The
 servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
 
-This module allocates their ports and directories before any fork; the orchestrator starts the processes. A backend
-that the user replaces with external servers (`backend_overrides`) has URLs but no group.
+This module allocates the servers' ports and directories, but leaves starting their processes to the caller. A backend
+that the user replaces with external servers (`--backend`) has URLs but no group.
+
+A *link* is the network path from one server to another. A *link fault*, such as a partition, blocks or impairs a link.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ def modules_to_preload(backends: Mapping[str, Backend]) -> tuple[str, ...]:
 
 
 class PeerLinkInjector:
-    """A `LinkInjector` for the links within one server group, whose servers apply link faults themselves."""
+    """Sends link faults to the servers of one group, which apply them without a proxy. Implements `LinkInjector`."""
 
     def __init__(self, backend: str, group: Group, servers: tuple[str, ...]) -> None:
         self.name = backend
@@ -59,8 +61,8 @@ class PeerLinkInjector:
     ) -> None:
         """Set the callbacks, before the first `apply`.
 
-        `on_applied(backend, version)` is called once all servers have applied the rules. If they do not,
-        `on_failed(reason)` is called.
+        `on_applied(backend, version)` is called once all servers have applied the rules that `apply` received with that
+        `version`. If a server does not apply them, `on_failed(reason)` is called.
         """
         self._tasks = tasks
         self._on_applied = on_applied
@@ -115,7 +117,7 @@ class Servers:
         return tuple(self._backend_by_server)
 
     async def open(self) -> None:
-        """Set up each group's resources in the runner's process. Call this before the first server starts."""
+        """Set up each group's resources in the calling process. Call this before the first server starts."""
         for group in self._groups.values():
             await group.open()
 
@@ -136,7 +138,7 @@ class Servers:
     def apply_settings(self, settings: Mapping[str, str]) -> None:
         """Apply changed settings to the groups whose options depend on them.
 
-        Raise `UsageError` for a setting that needs the built-in Raft cluster while a substitute program is in use.
+        Raise `UsageError` if a setting needs the built-in Raft cluster, but the backend runs another program.
         """
         for name, group in self._groups.items():
             for setting in self._specs[name].builtin_only:

@@ -14,8 +14,8 @@ one row per order, and a column that counts the order's charges and turns red at
 
 Colors are only visual hints, and never affect the run's verdict.
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `rows`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+Users write each attribute under its own name, unless its description gives another TOML key, as in "(key `rows`)". The
+keys `name="of"` and `name="says"` in the code are older spellings of `source` and `text`, and are still accepted.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class Column(_ViewTable, frozen=True):
     show: str = "count"
     where: dict[str, str] = {}
     row_field: str = msgspec.field(default="", name="row")
-    # A clearing record must come from the same folder and process as `source`, and contain the value in the cell.
+    # A record clears a cell only if it is in a file that `source` covers, and contains the cell's current value.
     until: tuple[str, ...] = ()
     bad: str = ""
     good: str = ""
@@ -122,8 +122,8 @@ class View(_ViewTable, frozen=True):
 
     Attributes:
         row_field (key `rows`): The record field that identifies a row, such as "order".
-        workload_row_field (key `workload`): The same field in the generated workload. With it, rows appear before their
-            first record.
+        workload_row_field (key `workload`): The field that holds the row's ID in each item of the workload, such as
+            each order to place. If set, the table shows these rows before any of them has a record.
         columns (key `column`): The columns of the table.
         counters (key `counter`): Single values below the table. Each is computed like a column, but over all rows.
         curves (key `curve`): Charts below the table.
@@ -158,7 +158,7 @@ class View(_ViewTable, frozen=True):
     curves: tuple[Curve, ...] = msgspec.field(default=(), name="curve")
 
 
-# Selects the records for a column. A column with stages has one selector per stage; any other column is its own.
+# An object whose `source` and `where` select records: a stage, or a column that has no stages.
 RecordSelector = Column | ColumnStage
 
 

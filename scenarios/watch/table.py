@@ -1,4 +1,6 @@
-"""Applies a batch of records to the table and counters of a `RunView`, the immutable snapshot of an incident run.
+"""Applies new records to the table and counters that the dashboard shows while an incident runs.
+
+A `RunView` is an immutable *snapshot* of what the dashboard shows, so each batch of records produces a new one.
 
 A *record* is a JSON line that one of the run's processes wrote, and a *counter* is a single value for the whole run.
 For example, a "charged" record adds 1 to the "charges" cell in its order's row, and to the counter of all charges. A

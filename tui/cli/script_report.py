@@ -1,4 +1,7 @@
-"""Formats the result of each `--script` line as text, from the `script` entries of a `live` or `sim` JSON report."""
+"""Formats the results of a command script (`--script`) as text, with one row per script line.
+
+The input is the `script` list in the JSON report of `faultline live` or `faultline sim`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `Kv` client for real etcd, over gRPC.
+"""A gRPC client for real etcd. It implements `Kv`, faultline's etcd-style key-value interface.
 
 Import this module only in a process that will not fork again: gRPC's threads do not survive a fork.
 
@@ -42,7 +42,7 @@ from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.kv import span
 
 CONNECT_TIMEOUT_S = 10.0
-# The prefix of every key that a run writes. Permissions on this prefix are sufficient.
+# The prefix of every key that faultline writes. The etcd user needs permissions only on this prefix.
 KEY_PREFIX = "faultline:"
 _RETRY_INTERVAL_S = 0.05
 _NO_USER_ERROR = "user name is empty"
@@ -171,7 +171,7 @@ class EtcdKv:
         return (await self.grant_with_ttl(ttl_ms))[0]
 
     async def grant_with_ttl(self, ttl_ms: float) -> tuple[int, int]:
-        """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd increases a TTL below its minimum."""
+        """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd grants at least its minimum TTL."""
         lease = await self._write("lease", "LeaseGrant", rpc.LeaseGrantRequest(TTL=math.ceil(ttl_ms / 1_000)))
         return lease.ID, lease.TTL
 
@@ -216,7 +216,7 @@ class EtcdKv:
 
 
 async def check(url: str) -> int:
-    """Verify that a run can use leases and write keys at `url`, or raise `EnvironmentFailed`.
+    """Verify that faultline can use leases and write keys at `url`, or raise `EnvironmentFailed`.
 
     Return the server's minimum lease TTL in milliseconds.
     """

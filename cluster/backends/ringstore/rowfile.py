@@ -1,4 +1,6 @@
-"""Stores a ring store node's rows, hints (writes kept for replicas that are down) and ring changes in one SQLite file.
+"""The SQLite file of one node of the *ring store*, a Cassandra-style replicated database.
+
+The file holds the node's rows, its hints (writes kept for replicas that are down) and changes to the ring's membership.
 
 Invariants:
 - Each `write` is one transaction, and is durable when it returns.
@@ -61,7 +63,7 @@ class RowFile:
         return {node: msgspec.msgpack.decode(member, type=RingEntry) for node, member in found}
 
     def write(self, effects: Iterable[Persist]) -> None:
-        """Commit a batch of `Persist` effects in one durable transaction."""
+        """Commit changes to the rows, hints and ring in one durable transaction."""
         run = self._connection.execute
         run("BEGIN IMMEDIATE")
         for effect in effects:

@@ -1,7 +1,9 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
+A *trace* is the recorded history of a run, and its events are numbered as *steps*.
+
 The state has one *endpoint* per known node: a copy of that node's heartbeat and keys. For example,
-`endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 after step 500.
+`endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 at the end of step 500.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from cluster.telemetry.gossip_trace import GossipUpdate
 
 
 def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, EndpointSnapshot]:
-    """Return what `node` knows about each node after `step`. The result is empty if the trace does not show it."""
+    """Return what `node` knows about each node at the end of `step`, or {} if the trace does not record this."""
     endpoints: dict[NodeId, EndpointSnapshot] = {}
     heartbeats: dict[NodeId, int] = {}
     for _, update in updates_since_snapshot(trace, node, step, GossipUpdate):
@@ -30,7 +32,7 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
 
 
 def build_endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
-    """Describe an endpoint that `node` holds after `step`, as one line of the debugger's output."""
+    """Describe an endpoint that `node` holds at the end of `step`, as one line of the debugger's output."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
     return EndpointView(

@@ -1,7 +1,6 @@
 """Breakpoints that a live node evaluates itself: before it handles a message, or just after a local event.
 
-A breakpoint is a search pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`). A turn is one node's
-handling of one input.
+A breakpoint is a search pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`).
 
 A node can stop only on events that it observes while it handles an input. It cannot observe a lost message, a crash or
 a fault. Roles follow the node's own view: `from leader` means the leader that it currently follows.
@@ -62,7 +61,7 @@ def should_stop_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGos
 
 
 def should_stop_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
-    """Check whether a node must stop after the input that it has just handled."""
+    """Check whether a node must stop after an input. `turn` records the input and what the node did in response."""
     return (
         pattern.event != MESSAGE
         and _is_among_targets(turn.node, pattern.at_nodes, leader)

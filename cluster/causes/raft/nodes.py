@@ -2,6 +2,8 @@
 
 For example, a stale read is explained by the writes and reads of that key, and by the state of the nodes involved. Each
 function returns *claims*, the lines of the debugger's answer.
+
+A *trace* is the recorded history of a run, and `step` is the number of one event in it. States are as of that step.
 """
 
 from __future__ import annotations
@@ -70,7 +72,8 @@ def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEv
 def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
     """List the client requests behind a violation on a key, newest first.
 
-    These are the last write of each value, and the last read at each node, that the violation names.
+    `detail` names some values and nodes. List the last write of each of those values, and the last read at each of
+    those nodes.
     """
     values = set(detail.values)
     readers = set(detail.nodes)

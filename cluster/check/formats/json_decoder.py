@@ -1,8 +1,9 @@
 """Decodes a sequence of JSON values strictly, with size limits and with line numbers in its errors.
 
-A history can also be in EDN, Jepsen's data notation. Values get the same Python types in both formats, so that the
-checkers need not know the format: an array becomes a tuple, and each key of a nested object becomes its EDN text, which
-includes the quotes.
+The input is a *history*, a log of client operations to check. A history can also be written in EDN, Jepsen's data
+notation. So that the checkers need not know the format, JSON values are converted to match decoded EDN values:
+- An array becomes a tuple.
+- A key of a nested object keeps its quotes: the key `"a"` becomes the Python string `'"a"'`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
 
 def convert_fields(record: Any, line_number: int, types_to_convert: frozenset[type] = _TYPES_TO_CONVERT) -> Any:
-    """Convert the field values of a decoded JSON object in place, and return the object."""
+    """Convert the field values of a JSON object in place to match decoded EDN, and return the object."""
     if type(record) is dict:
         for name, value in record.items():
             if type(value) in types_to_convert:
@@ -37,7 +38,7 @@ def convert_fields(record: Any, line_number: int, types_to_convert: frozenset[ty
 
 
 def _convert_value(value: Any, line_number: int, depth: int = 0) -> Any:
-    """Convert a JSON value. Raise `Malformed` for deep nesting, invalid Unicode or infinity."""
+    """Convert a JSON value to match decoded EDN. Raise `Malformed` for deep nesting, invalid Unicode or infinity."""
     if depth > DEPTH_MAX:
         raise Malformed(line_number, f"value is nested deeper than {DEPTH_MAX} levels")
     if isinstance(value, str):
@@ -127,7 +128,7 @@ def _decode_single_line(text: str) -> dict[str, Any] | None:
 def decode_values(text: str, skipped: SkipReasons, offset: int = 0, line_number: int = 1) -> Iterator[tuple[Any, int]]:
     """Yield each value from `offset` on, with its line number. Raise `Malformed` for invalid JSON.
 
-    The items of a top-level array are yielded individually.
+    The items of a top-level array are yielded individually. Comments are ignored, and counted in `skipped`.
     """
     # Only an escape can produce an unpaired surrogate.
     types_to_convert = _TYPES_TO_CONVERT | {str} if "\\ud" in text or "\\uD" in text else _TYPES_TO_CONVERT

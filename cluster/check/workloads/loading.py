@@ -1,7 +1,9 @@
 """Loads a history of one of the *non-register* workloads in `WORKLOADS`, such as sets, counters and transactions.
 
-It converts the entries of a history file to operations with JSON values, and detects which workload they belong to.
-Register histories are loaded by `cluster.check.operations` instead.
+A history is a Jepsen-style log of client operations, in JSON or in EDN (Jepsen's data notation). This module converts
+its entries to operations with JSON values, and detects which workload they belong to.
+
+Histories of registers (keys that each hold one value) are loaded by `cluster.check.operations` instead.
 """
 
 from __future__ import annotations
@@ -42,7 +44,11 @@ def peek_is_non_register(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterato
 
 
 def load_operations(entries: Iterable[HistoryEntry], skipped: SkipReasons) -> list[Operation]:
-    """Pair each invocation with its completion, in history order. Raise `Malformed` for an invalid history."""
+    """Pair each invocation with its completion, in history order. Raise `Malformed` for an invalid history.
+
+    `skipped` counts the input that the parser ignored. Its counts of the fields `final` and `final?` are deleted,
+    because these workloads do use those fields.
+    """
     remaining = sort_entries(list(entries))
     remaining.reverse()  # popping frees each entry once it is converted
     history = History()
@@ -76,7 +82,7 @@ def _check_completion(operation: Operation, entry: HistoryEntry) -> None:
 
 
 def _to_json(value: Any) -> Any:
-    """Convert an EDN value. Keywords and symbols become strings, sets become arrays, and map keys become strings."""
+    """Convert an EDN value to JSON. Keywords, symbols and map keys become strings, and sets become arrays."""
     kind = type(value)
     if kind is tuple:
         if _SCALARS.issuperset(map(type, value)):
@@ -123,7 +129,7 @@ def detect_workload(operations: Sequence[Operation]) -> str:
 
 
 def _is_list_append(operations: Sequence[Operation]) -> bool:
-    """Return whether the first write of any transaction is an append."""
+    """Return whether the transactions append to lists, judging by the first write. Return True if there is none."""
     for operation in operations:
         for step in operation.value if is_array(operation.value) else ():
             if is_array(step) and step and step[0] != "r":

@@ -8,7 +8,8 @@ The store's *revision* counts its writes. One write can change several keys, so 
 their own *change numbers*. A watch has no buffer, only a *cursor*: the number of the next change to scan. The watch is
 cancelled if the client is too slow, or if compaction discards a change that the cursor has not reached.
 
-A client's `Watch` request opens a watch. The replica keeps its state in a `Watcher`, and identifies it by a *token*.
+A client's `Watch` request opens a watch. The replica keeps the watch's state in a `Watcher`, and identifies the watch
+by an integer *token*.
 
 Invariants:
 - Until it is cancelled, a watch delivers each change in its range exactly once, beginning at its start revision.

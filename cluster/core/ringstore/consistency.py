@@ -1,7 +1,7 @@
 """The ring store's consistency levels: how many replicas must respond to a request, and in which data centres.
 
-A *hint* is a write that a coordinator stores for a replica that missed it. A *pending replica* is a node that will own
-the key once a ring change is complete.
+The *ring store* is a Cassandra-style replicated database. A *hint* is a write that a coordinator stores for a replica
+that missed it. A *pending replica* is a node that will own the key once a change of the ring's membership is complete.
 
 Invariants:
 - Only responses from replicas count towards a consistency level. Hints do not.
@@ -42,7 +42,10 @@ class RequiredResponses(msgspec.Struct, frozen=True):
 def required_responses(
     level: str, replicas: Replicas, own_dc: str, dc_of: Callable[[NodeId], str], *, pending: bool = False
 ) -> RequiredResponses:
-    """Return the responses that `level` requires for a coordinator in `own_dc`. Set `pending` for writes."""
+    """Return the responses that `level` requires for a coordinator in `own_dc`.
+
+    Set `pending` for a write, to require an extra response for each pending replica.
+    """
     natural = Counter(dc_of(node) for node in replicas.natural)
     extra = Counter(dc_of(node) for node in replicas.pending) if pending else Counter[str]()
     match level:

@@ -1,9 +1,9 @@
 """Sends the traffic of the cms-collateral incident, in which a CDN's rate limiter wrongly rejects ordinary visitors.
 
 The limiter counts requests in a Count-Min sketch, a small table in which different clients can share a counter. A
-visitor who sends 20 requests can therefore be charged for the 300 of another client.
+visitor who sends 20 requests can therefore be rejected because another client sent 300.
 
-Four processes run this module, with the same traffic in the broken and fixed variants:
+Four processes run this module, and send the same traffic whether or not the limiter is fixed:
 - `visitors` sends the first half of each visitor's few requests.
 - `partners` sends the requests of clients that have a higher quota.
 - `abusers` sends the requests of clients that exceed the limit.

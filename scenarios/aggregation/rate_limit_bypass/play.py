@@ -20,7 +20,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"gateway": f"gw{number}", "mallory": 999, "carol": 80} for number in range(1, 6)]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case overrides some of the incident's broken settings. With base="canonical", it starts from the fixed settings.
 METAMORPHIC = (
     MetamorphicCase(
         name="leased budgets",

@@ -59,7 +59,8 @@ class RedisInventory:
     async def read_stock(self) -> dict[str, Any]:
         """Return the stock, in the format of `shop.Inventory.read_stock`.
 
-        There is no replica to sync, so every read is current and counts as one completed sync in `exchanges`.
+        The result's `exchanges` field normally counts completed syncs with the other shop. Here every read is already
+        current, so the field counts reads.
         """
         try:
             async with asyncio.timeout(self._timeout_s):

@@ -1,4 +1,8 @@
-"""Generates an incident spec for the lab drill's fault, so that scoring and the debrief treat it like any incident."""
+"""Generates the incident spec of the *lab drill*, in which a trainee diagnoses a hidden fault in a Raft cluster.
+
+A *spec* defines an incident, including its candidate root causes, hints and fixes. With a generated spec, scoring and
+the debrief can treat the lab drill like any other incident.
+"""
 
 from __future__ import annotations
 

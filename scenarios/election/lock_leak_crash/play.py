@@ -32,7 +32,7 @@ _SURVIVING_WORKERS = ("w2", "w3", "w4")
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return the purchases in time order. Before its crash, w1 receives only the five for sku3."""
+    """Return the purchases in time order. Before its crash, w1 receives only five purchases, all of sku3."""
     purchases: list[tuple[int, str, str, int]] = [(CRASH_TICK, LEAKED_SKU, "w1", 3)] * UNITS_PER_PRODUCT
     purchases += [
         (tick, LEAKED_SKU, rng.choice(_SURVIVING_WORKERS), rng.randint(2, 4)) for tick in LEAKED_SKU_PURCHASE_TICKS
@@ -50,7 +50,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant.
+# Each case starts from the incident's broken settings, and applies its `overrides`.
 METAMORPHIC = (
     MetamorphicCase(
         name="TTL without a heartbeat",

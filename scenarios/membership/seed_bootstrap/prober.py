@@ -5,14 +5,14 @@ only seed node is down.
 
 A token range is one section of the hashed key space. A seed is a node that a starting node contacts to join.
 
-The client is the same in both variants. In the broken one, the cluster has a single seed, which starts last; in the
-fixed one, each rack has a seed, and seeds start first.
+The broken cluster has a single seed, which starts last. In the fixed cluster, each rack has a seed, and seeds start
+first. The client is the same for both.
 
 Like a real database driver, the client uses only nodes that respond. If no node responds, it records a failure for
 every range. It stops once all ranges have been available for two seconds.
 
 Process args:
-    rows: The workload.
+    rows: The rows to write. Each has a `key`. Its `range` is a token range's number if the row is probed, else None.
     every_ms: The interval between probe rounds.
     timeout_ms: The request timeout.
     at_least_ms, at_most_ms: The minimum and maximum duration of probing.

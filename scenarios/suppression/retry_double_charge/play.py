@@ -33,7 +33,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case overrides some of the incident's broken settings. With base="canonical", it starts from the fixed settings.
 METAMORPHIC = (
     MetamorphicCase(
         name="client key without server deduplication",

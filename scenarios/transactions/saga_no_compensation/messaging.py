@@ -4,8 +4,8 @@ Part of the saga-no-compensation incident, in which a travel booking fails at th
 refunded.
 
 Settings:
-    style: With "choreography" (broken), each service subscribes to events and publishes its results. With
-        "orchestrator" (fixed), only the orchestrator subscribes, and it calls the services directly.
+    style: With "choreography" (as in the incident), each service subscribes to events and publishes its results. With
+        "orchestrator" (the fix), only the orchestrator subscribes, and it calls the services directly.
     bus: The message bus: "mqtt" or "redis".
     delivery: Whether a message is fire-and-forget ("qos0") or kept until it is acknowledged ("qos1-persistent").
     ack: Whether a subscriber acknowledges a message "before" or "after" handling it.

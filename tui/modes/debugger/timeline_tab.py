@@ -96,7 +96,7 @@ class TimelineTab:
         return "" if self._lab_timeline is None else self._lab_timeline.describe_missing_history(causes)
 
     def explain_suspicion(self) -> None:
-        """Open the tab and run a command such as `why n2 suspected by n1` for the failure detector chart's nodes."""
+        """Open the tab and run `why PEER suspected by OBSERVER` for the nodes that the failure detector chart shows."""
         view = self._store.view  # read now, because a replay keeps playing while its timeline loads
         pair = selected_pair(view, self._store.ui)
         if pair is None:
@@ -107,7 +107,11 @@ class TimelineTab:
         self._dashboard.run_in_background(self._run_command_when_shown(command, view), "timeline")
 
     async def _run_command_when_shown(self, command: str, view: ClusterView) -> None:
-        """Run a debugger command once the tab is shown: at a lab's newest step, or at a replay's position in `view`."""
+        """Run a debugger command once the tab is shown.
+
+        For a running lab, the command applies to the newest step. For a replay, it applies to the step that `view` has
+        reached.
+        """
         await self._not_opening.wait()
         # A new trace cannot explain a suspicion until it includes the state of every node's failure detector.
         for _ in range(round(DETECTOR_STATES_WAIT_S / FIRST_DRAW_INTERVAL_S)):

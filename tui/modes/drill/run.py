@@ -1,13 +1,14 @@
 """Runs on-call drills for the full-screen UI, and publishes their state as `DrillView`s.
 
-The layers, from the inside out:
+In a drill, a trainee diagnoses an incident in a running service. The service's workload is executed repeatedly, and
+each execution is a *batch*. The layers, from the inside out:
 
 - A `DrillSession` has the drill logic, which the plain-text `faultline drill --lines` also uses.
-- A `DrillRun` adds checkpoints, saving and one view that all consoles share.
+- A `DrillRun` adds checkpoints for resuming, saves the result, and builds one view that all consoles share.
 - A `DrillHandle` adds the state of one console, which is the screen of one participant.
 
-Invariant: the logs and metrics in a view come from what the batches (runs of the service's workload) actually recorded.
-They never come from the `Plan`, which is the drill's hidden schedule of batches and faults.
+Invariant: the logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`,
+which is the drill's hidden schedule of batches and faults.
 """
 
 from __future__ import annotations

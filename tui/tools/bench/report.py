@@ -42,7 +42,10 @@ class Report(msgspec.Struct, frozen=True):
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """Quantiles of one metric. `timed_out` counts the samples that were recorded as the timeout."""
+    """Quantiles of one metric.
+
+    `timed_out` (JSON key `late`) counts the samples that timed out. Each is included with the timeout as its value.
+    """
 
     count: int
     p50: float

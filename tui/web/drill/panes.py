@@ -1,7 +1,8 @@
-"""Renders what a team drill adds to the on-call console. All functions are pure.
+"""Renders the parts of the on-call console that appear only when a team runs a drill. All functions are pure.
 
-That is a team bar, a line that suggests the next step, the roster and activity panes, and three full-screen overlays:
-the guide, the team and the ground truth.
+The parts are a team bar, a line that suggests the next step, and the roster and activity panes. There are also three
+full-screen overlays: a guide for newcomers, the team's actions, and the *ground truth* (the facts about the incident,
+which only the instructor sees).
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The debugger's title bar: the name of the run, the selected step and the current branch."""
+"""The debugger's title bar: the name of the run, the selected step and the current branch.
+
+A *step* is one event of the run, such as a message delivery. A *branch* is the original run or an alternative
+continuation of it, for example with one message dropped.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
 from tui.widgets.tabs import tab_spans
 
-# In the timeline tab, the minimum width at which the program name and the node count are shown.
+# When the debugger is a tab of the dashboard, the program name and the node count are shown only from this width up.
 _PROGRAM_NAME_WIDTH_MIN = 140
 
 

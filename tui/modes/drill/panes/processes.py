@@ -24,7 +24,7 @@ UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
 
 def displayed_processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
-    """Return the processes of the batch shown."""
+    """Return the processes of the batch that the user has selected, by default the newest."""
     batch = view.shown_batch(ui.mode_state(DrillState).batch)
     return batch.observation.processes if batch is not None else ()
 

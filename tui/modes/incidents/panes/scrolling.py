@@ -1,6 +1,6 @@
 """Scrolling for the tables on the run screen of an incident.
 
-A table scrolls only while its pane is zoomed (enlarged to fill the screen). Otherwise, it only counts the hidden rows.
+A table scrolls only while its pane is zoomed (enlarged to fill the screen). Otherwise, it shows "… N more".
 The scroll offset, `UiState.scroll`, is the number of rows above the first visible one.
 """
 
@@ -35,7 +35,7 @@ def describe_hidden_rows(ui: UiState, hidden_count: int) -> str:
 
 
 def find_last_offset(render: Callable[[UiState], list[Row]], ui: UiState, limit: int) -> int:
-    """Return the scroll offset at which a pane shows its last row, or `limit` if that is lower.
+    """Return the lowest scroll offset at which a pane shows its last row, capped at `limit`.
 
     Return 0 if the pane does not scroll. `render` draws the pane for a UI state. The offset is found by rendering,
     because only the output shows whether the pane is currently a scrollable table or a diagram.

@@ -73,7 +73,7 @@ class Suspicion(NamedTuple):
 
 
 def find_highest_suspicion(view: ClusterView) -> Suspicion:
-    """Return the highest suspicion by any running node, or one with φ = 0 and no nodes."""
+    """Return the highest suspicion by any running node. If there is none, the result has φ = 0 and names no nodes."""
     highest = Suspicion(0, "", "")
     for state in current_reports(view):
         tenths, subject = most_suspected_peer(state)
@@ -90,7 +90,7 @@ def format_phi(phi_tenths: int) -> str:
 
 
 def _render_metric_variants(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
-    """Render the metrics in order of importance, each in several variants from longest to shortest."""
+    """Render the metrics in order of importance, each as a list of alternative texts from longest to shortest."""
     commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
     rate = view.series[-1].commit_per_s if view.series else 0.0
     tenths, observer, subject = find_highest_suspicion(view)

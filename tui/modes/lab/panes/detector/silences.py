@@ -28,7 +28,7 @@ from tui.modes.lab.panes.detector.pair import NodePair
 
 # A longer gap between two samples means that samples were lost, together with the heartbeat arrivals that they listed.
 SAMPLE_GAP_MAX_US: Micros = 1_500 * MS
-# Arrival times are rounded, so a reported conviction can be dated up to this long after the silence ended.
+# Arrival times are rounded, so a reported conviction's timestamp can be up to this long after its silence ended.
 CONVICTION_DELAY_MAX_US: Micros = 10 * MS
 
 
@@ -92,7 +92,10 @@ class PairHistory(NamedTuple):
 
 
 def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = None) -> PairHistory:
-    """Return the pair's history. With `since_us`, omit the silences that ended well before that time."""
+    """Return the history of `pair`, an observer and its peer.
+
+    With `since_us`, ignore the samples from more than `SAMPLE_GAP_MAX_US` before that time.
+    """
     samples = peer_samples(view, *pair)
     if since_us is not None:
         samples = [sample for sample in samples if sample.lab_us >= since_us - SAMPLE_GAP_MAX_US] or samples[-1:]
