@@ -41,7 +41,10 @@ def summarize_message(protocols: ProtocolSet, sent: SentMessage) -> MessageSumma
 
 
 def build_sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]:
-    """List the messages that a turn sent, except background traffic. Equal messages share one claim."""
+    """List the messages that a turn sent, except background traffic such as gossip.
+
+    Messages that differ only in their id and receiver share one claim.
+    """
     groups: dict[MessageSummary, list[MessageSummary]] = {}
     for sent in turn.sent:
         if sent.kind not in protocols.background_kinds and not turn.is_edit:
@@ -144,7 +147,11 @@ def build_turn_or_gap_claim(trace: RunTrace, turn: Turn) -> Claim:
 
 
 def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Report `gap` in an answer about `step`. The claim's step is the earlier of `step` and the gap's end."""
+    """Return the claim that the trace is incomplete because of `gap`.
+
+    `step` is the position in the trace that is being explained. The claim is placed there, or at the gap's end if that
+    is earlier.
+    """
     return TraceIncomplete(
         step if gap.resumed_step is None else min(step, gap.resumed_step),
         gap.node,
@@ -170,5 +177,5 @@ def build_external_event_claim(external_event: ExternalEvent) -> Claim:
 
 
 def build_node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
-    """Describe a node's state after `step`, for `show NODE`. Each protocol may contribute lines."""
+    """Describe a node's state as of `step`, for the `show NODE` command. Each protocol may contribute lines."""
     return [claim for explainer in trace.protocols.explainers for claim in explainer.describe_status(trace, node, step)]

@@ -106,7 +106,10 @@ class LinearizationGraph:
         return self._last_observers.find_last_observers_of_effects()
 
     def _find_indeterminate_effects(self, node: SearchNode) -> list[tuple[int, Value]]:
-        """Return (index, new value) for each mutation with an unknown outcome that can go next and has an effect."""
+        """Find the indeterminate mutations (those with an unknown outcome) that can go next and change the value.
+
+        Return (index in `history.indeterminate`, new value) for each.
+        """
         value, first_unlinearized, _, done_indeterminate = node
         available = ((1 << self.history.indeterminate_counts[first_unlinearized]) - 1) & ~done_indeterminate
         found: list[tuple[int, Value]] = []
@@ -132,7 +135,10 @@ class LinearizationGraph:
         return None
 
     def _rank_value(self, value: Value, observer: Operation | None) -> int:
-        """Return a sort key: 0 if `value` is what `observer` needs, or a prefix of it; otherwise 1."""
+        """Return a sort key: 0 if `value` suits `observer`, and otherwise 1.
+
+        A suitable value equals the one that `observer` observes or, on a key with appends, is a prefix of it.
+        """
         if observer is None:
             return 0
         needed = observed_value(observer)
@@ -197,7 +203,7 @@ class LinearizationSearch:
 
     @property
     def steps(self) -> int:
-        """The work done so far: one step per visited node, plus the cost of pruning on a key with appends."""
+        """The work done so far: one step per visited node, plus the steps spent ruling out orders of appends."""
         return self._search.nodes_visited + self._graph.look_ahead.steps
 
     @property

@@ -1,6 +1,6 @@
 """Resolves target expressions such as `leader` or `minority` to nodes, using a `Roster`: a snapshot of the cluster.
 
-An expression may name other nodes a moment later, but the same roster always gives the same result. That includes the
+The meaning of `leader` changes as the cluster does, but the same roster always gives the same result. That includes the
 random target `any`, whose random number is part of the roster (`Roster.draw`).
 """
 
@@ -63,8 +63,8 @@ def reachable_both_ways(node: NodeId, others: Iterable[NodeId], blocked: Contain
 def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> tuple[NodeId, ...]:
     """Return the nodes that `targets` name, in order and without duplicates.
 
-    The target `rest` means all other nodes: those that are neither in `targets` nor in `named`, the nodes that other
-    parts of the command name. Raises `UsageError` for an unknown node or a role that is currently empty.
+    `named` holds the nodes that appear elsewhere in the same command. The target `rest` means all nodes that are in
+    neither `targets` nor `named`. Raise `UsageError` for an unknown node or a role that is currently empty.
     """
     found: list[NodeId] = []
     for atom in targets:

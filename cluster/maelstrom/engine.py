@@ -1,7 +1,8 @@
 """The core of the *router*, the process that carries all messages between user-supplied nodes and their clients.
 
 For example, when n1 prints a JSON message for n2, `Engine` parses the line, applies the network faults, and queues the
-line for n2's stdin. It also runs commands from the *supervisor*, the process that controls the lab.
+line for n2's stdin. It also runs commands from the *supervisor*, the process that controls the lab (the local
+cluster).
 
 `Engine` does no I/O. Its caller repeats these steps:
 1. Update the clock, and pass the nodes' output to `receive`.
@@ -203,7 +204,7 @@ class Engine:
 
     @property
     def next_due_us(self) -> Micros | None:
-        """The lab time at which `advance` next has work, or None."""
+        """The time on the lab's clock at which `advance` next has work, or None."""
         if self.network.is_frozen:
             return None
         source = self._final_reads or self._generator
@@ -216,7 +217,7 @@ class Engine:
             (self._final_reads or self._generator).advance()
 
     def tick(self, inspect_pipes: Callable[[NodeId], PipeState]) -> None:
-        """Handle timeouts and report the newly logged messages. Call this about every 50 ms.
+        """Handle timeouts, and report recent messages for the UI's timeline. Call this about every 50 ms.
 
         `inspect_pipes` returns the state of a node's pipes, which is used to diagnose an unresponsive node.
         """

@@ -150,7 +150,7 @@ class Driver:
             self._loop.call_soon(self._step)
 
     def apply_fault_plan(self, plan: FaultPlan) -> None:
-        """Apply a fault plan unless a newer one is active, and report the active version."""
+        """Apply a fault plan unless a newer one is active. Report the active plan's version to the supervisor."""
         machine_us = machine_now_us()
         lab_us = self._lab_clock.now(machine_us)
         if self._shim.apply(plan, lab_us):
@@ -323,7 +323,10 @@ class Driver:
             self._heartbeat_log.record(self._replica.advanced_heartbeats, node_us)
 
     def _execute_command(self, command: OperatorCommand, request_id: int, node_us: Micros, lab_us: Micros) -> None:
-        """Execute an operator command, and report the result under `request_id`. If that is 0, log any rejection."""
+        """Execute an operator command, and send the result to the supervisor.
+
+        A `request_id` of 0 means that no result is expected. A rejection is then logged as a warning.
+        """
         rejection = ""
         is_transient = False
         try:

@@ -60,7 +60,7 @@ class ServerConnection(Relay):
             self.forward.count_blocked(stalled=1)
 
     def apply_faults(self) -> None:
-        """Apply the links' current faults, and connect to the server unless the link to it is partitioned."""
+        """Apply the links' current faults, and connect to the server unless a partition blocks that direction."""
         if self.forward.fault.reject or self.backward.fault.reject:
             (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
             self.reset()

@@ -1,6 +1,7 @@
 """Records the end of a simulated run, in the same format as a live lab's recording.
 
-A repro stores this recording, so that `debug` and `replay` can still show the failure after the simulator has changed.
+A *repro* (the file that reproduces a failed simulation) stores this recording. The `debug` and `replay` commands can
+then show the failure even after the simulator has changed. A recording is a sequence of binary *frames*.
 
 Only the newest part of the run, the *window*, is kept, which bounds the memory and the file size. Whatever leaves the
 window is folded into an *initial state*, with which the recording begins.
@@ -30,7 +31,7 @@ from cluster.telemetry.observed import ObservedInput, ObservedMessage
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, LostMessage, SentMessage, TraceRecord, Turn, Value
 
-ITEMS_MAX: Final = 10_000  # events, turns and lost messages
+ITEMS_MAX: Final = 10_000  # events, turns (a node's handling of one input) and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
 _ITEMS_PER_FRAME: Final = 64
 
@@ -138,7 +139,7 @@ class _FlightRecorder:
         self._initial_events[subject] = event
 
     def encode(self, bytes_max: int) -> bytes:
-        """Encode the window as recording frames, dropping its older half until they fit in `bytes_max`."""
+        """Encode the window as frames. While the result exceeds `bytes_max`, drop the older half of the window."""
         while True:
             frames = b"".join((*self._event_frames(), *self._turn_frames()))
             if len(frames) <= bytes_max or len(self._window) <= 1:

@@ -22,7 +22,10 @@ from cluster.storage.wal import (
 
 
 class Replay:
-    """Rebuilds a node's durable state from its segments, oldest first. `entries[i]` has index `first_index + i`."""
+    """Rebuilds a node's durable state from its segments (the log's files), oldest first.
+
+    `entries[i]` has the Raft index `first_index + i`.
+    """
 
     def __init__(self) -> None:
         self.hard = HardState()
@@ -41,7 +44,7 @@ class Replay:
 
     @property
     def committed(self) -> tuple[int, int]:
-        """The index and term of the newest entry known to be committed at the last write, or (0, 0)."""
+        """The index and term of the newest entry that the log records as committed, or (0, 0)."""
         index = self._committed
         if index == self.first_index - 1:
             return (index, self.base_term) if self.base_term else (0, 0)
@@ -132,7 +135,10 @@ class Replay:
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
-        """Apply the first record of segment `number`, which is 2 or higher."""
+        """Apply the first record of segment `number`. Not used for segment 1.
+
+        The record is normally an `Origin`, which summarizes the earlier segments.
+        """
         # The `Origin` is required only if the earlier segments have been deleted.
         if not isinstance(body, Origin):
             if number == self.oldest_segment:

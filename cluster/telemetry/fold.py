@@ -108,8 +108,8 @@ def _add_log_line(
 ) -> ClusterView:
     """Append a `LogLine` to the view's event log.
 
-    `public_text` is `text` without PIDs and user names, and `node_text` is `text` without what the node cannot know.
-    Omit either if it would equal `text`.
+    `public_text` is `text` without PIDs and user names. `node_text` is `text` without facts that the node cannot know,
+    such as that its suspicion was a false positive. Omit either if it would equal `text`.
     """
     public_text = public_text and truncate_line(humanize_durations(public_text))
     node_text = node_text and truncate_line(humanize_durations(node_text))
@@ -363,7 +363,7 @@ def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> 
 def _on_tuning_changed(view: ClusterView, event: events.TuningChanged) -> ClusterView:
     """Apply new gossip and failure detector settings.
 
-    If a value changed, append the settings to `view.tunings`, and update the values that `view.lab` also holds.
+    If a value changed, append the settings to `view.tunings`, and update those that are copied in `view.lab`.
     """
     view = replace(view, undoable_tunings=_undoable_tunings_after(view, event))
     tuning = event.tuning
@@ -531,7 +531,7 @@ _PHASE_TEXTS = {
 
 
 def _on_traffic_event(view: ClusterView, event: traffic.TrafficEvent) -> ClusterView:
-    """Update `view.traffic`, the state of user-supplied nodes."""
+    """Update `view.traffic`, the state of nodes that run the user's own program."""
     return replace(view, traffic=fold_traffic(view.traffic, event))
 
 

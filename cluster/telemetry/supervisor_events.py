@@ -1,7 +1,10 @@
-"""The events that a lab's supervisor reports. They are ground truth, such as a fault that it injected.
+"""The events that the supervisor reports. The supervisor is the process that controls a lab (a local cluster).
+
+These events are ground truth: for example, the supervisor itself injects the faults that it reports.
 
 An *attached client* is a process, such as the dashboard, that receives a lab's events and may send it commands.
-`cluster.telemetry.events` has the rules that apply to all events.
+`cluster.telemetry.events` has the rules that apply to all events. A field's `name=` is its former name, which
+`faultline export` still writes.
 """
 
 from __future__ import annotations
@@ -37,8 +40,8 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     fanout: int
     started_wall_s: float  # Unix time, for display
     version: str
-    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # each is the policy field that enables the bug
-    # From the previous lab that used this data directory.
+    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # deliberate protocol bugs, by policy field name
+    # The last Raft entry that an earlier lab committed in the same data directory.
     previous_commit_index: int = msgspec.field(default=0, name="committed")
     previous_commit_term: int = msgspec.field(default=0, name="committed_term")
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
@@ -92,7 +95,8 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
         requested_text: The command as typed.
         until_us: The deadline, or 0 for none.
         by: The name of the command's sender.
-        changed_us: The time at which targets were removed from an active fault. `at_us` remains the fault's start time.
+        changed_us: If the event removes targets from an active fault, the time of that change. `at_us` is still the
+            fault's start time.
     """
 
     at_us: Micros

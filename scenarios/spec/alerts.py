@@ -9,6 +9,9 @@ test. This alert fires when an order is charged twice:
     when = "> 0"
     message = "duplicate charges: {value}"
 
+This expression reads the `charged` records in the ledger of the process `payd`, and counts those that repeat the
+`order` of an earlier one.
+
 Invariant: an alert uses only what an operator could measure. It has no access to faults, settings or the verdict.
 """
 
@@ -30,6 +33,9 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 class Alert(SpecTable, frozen=True, kw_only=True):
     """One alert rule.
 
+    In TOML, users write `expression` and `message`; the older keys `is` and `say` also work. `compare_to` is written
+    as `against`, and `former_names` as `formerly`.
+
     Attributes:
         when: The test that fires the alert, such as "> 0".
         lasting_s: How long the test must keep passing before the alert fires.
@@ -48,13 +54,19 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     former_names: tuple[str, ...] = msgspec.field(default=(), name="formerly")
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Return the value of this alert's expression in a healthy run, or None if `stored` does not have it."""
+        """Return the value of this alert's expression in a healthy run, or None if it is unknown.
+
+        `stored` holds the values that were measured in that run.
+        """
         # The keys of `stored` are metric expressions. Files from earlier releases use alert names instead.
         return next((stored[key] for key in (self.expression, *self.former_names, self.name) if key in stored), None)
 
 
 def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator[str]:
-    """Yield an alert's validation errors. `processes` includes the backend servers."""
+    """Yield an alert's validation errors.
+
+    `key` is the alert's location in the spec. `processes` names the incident's processes, including backend servers.
+    """
     if not NAME.match(alert.name):
         yield (
             f"{key}.name: expected one word of at most 40 letters, digits and _.:- such as Http5xxRate, "

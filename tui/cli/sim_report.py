@@ -15,7 +15,7 @@ from tui.cli.script_report import format_rows, script_rows
 
 # Display names for the report's verdicts, where the JSON name is unclear.
 _VERDICT_LABELS = {"good": "PASS", "violated": "FAIL"}
-# Singular and plural labels of the `exercised` counters.
+# Singular and plural labels for the report's `exercised` field, which counts what happened during the sweep.
 _COUNTER_LABELS = {
     "crashes": ("crash", "crashes"),
     "cuts": ("partition", "partitions"),
@@ -91,7 +91,7 @@ def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
 
 
 def _is_minimized(violation: Mapping[str, Any]) -> bool:
-    """Return whether minimization changed the faults or the step count of the violation's repro."""
+    """Return whether minimizing the failing run changed its faults or its step count."""
     return (violation["repro_faults"], violation["repro_steps"]) != (violation["faults"], violation["at_step"])
 
 

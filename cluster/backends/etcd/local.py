@@ -37,7 +37,7 @@ PORTS_PER_SERVER = 2
 _MEMBER_ENTRY_POINT = "cluster.backends.etcd.local:serve"
 _RETRY_INTERVAL_S = 0.02
 _STATUS_POLL_INTERVAL_S = 0.2
-_HEARTBEAT_MS = 100  # the same as in the built-in Raft group, before the run's time scale is applied
+_HEARTBEAT_MS = 100  # the same as in the built-in Raft group, before it is multiplied by `GroupSpec.scale`
 _HEARTBEATS_PER_ELECTION_TIMEOUT = 5  # the minimum that etcd accepts
 # etcd's minimum lease TTL is this many election timeouts, rounded up to whole seconds.
 _ELECTION_TIMEOUTS_PER_MIN_LEASE = 1.5
@@ -190,10 +190,10 @@ class EtcdGroup(Group):
 
 
 def heartbeat_interval_ms(spec: GroupSpec) -> int:
-    """Return the heartbeat interval in milliseconds, multiplied by the run's time scale.
+    """Return the heartbeat interval in milliseconds, multiplied by `spec.scale`, the factor for all timers.
 
-    etcd derives its minimum lease TTL from this interval, so the interval is shortened if the incident needs shorter
-    leases.
+    etcd derives its minimum lease TTL from this interval, so the interval is shortened if `spec.options` asks for
+    shorter leases.
     """
     interval_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:

@@ -1,4 +1,4 @@
-"""The protocols that the nodes of the built-in lab and of the simulator run."""
+"""The protocols that the debugger can explain on faultline's built-in nodes, whether real or simulated."""
 
 from __future__ import annotations
 

@@ -104,7 +104,7 @@ class RecordedRun(LoggedRun):
 
     @property
     def violation_step(self) -> int:
-        """The last step before the violation was detected, or 0 if there is none."""
+        """The last step before an invariant violation was detected, or 0 if the lab had no violation."""
         return (
             0
             if self.violation is None

@@ -32,8 +32,8 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READ_NAMES = ("read", "get")
-# A true value in one of these fields marks a read at the end of a test, and sets `HistoryEntry.is_final`. Only the
-# workload checkers use that flag, so the fields are also counted as unknown.
+# A true value in one of these fields marks a read at the end of a test, and sets `HistoryEntry.is_final`. Only some
+# checkers (see `check.workloads`) use that flag, so these fields are still reported as unknown.
 FINAL_FIELDS = ("final", "final?")
 # The count of an unknown field `val` has the label "fields called val". Labels are keys in the JSON report, so the next
 # two strings must not change.
@@ -149,7 +149,7 @@ class RecordParser:
         return entry
 
     def _track_read_result(self, line: int, *, has_value: bool) -> None:
-        """Record whether a successful read has a result, so that `finish` can reject a history in which none has."""
+        """Record whether a successful read has a result. `finish` rejects a history if all such reads lack one."""
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
 
@@ -222,5 +222,5 @@ class RecordParser:
 
 
 def _other_fields_hint(unknown_fields: list[str]) -> str:
-    """Return a hint that lists a record's unknown fields, one of which may be the missing one."""
+    """Return a hint for a missing-field error. It lists the unknown fields, in case the field was misnamed."""
     return f" Its other fields are {', '.join(unknown_fields[:5])}" if unknown_fields else ""

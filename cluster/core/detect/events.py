@@ -49,11 +49,12 @@ class SubjectSnapshot(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         heartbeat_age_us: The time since the last heartbeat arrived, or -1 before the first.
         silence_us: The time without a heartbeat, excluding the detector's own pauses and the startup grace period.
-        samples: The number of heartbeat intervals in the sliding window, which starts with two estimated intervals.
+        samples: The number of heartbeat intervals in the sliding window. A new window is seeded with two estimates.
         outliers: The number of intervals that were too long to enter the window.
         mean_us: The mean of the intervals in the window. `std_us` is their standard deviation.
         effective_std_us: The standard deviation that φ uses: `std_us`, or the policy's floor if that is larger.
-        phi_tenths: The deciding algorithm's φ in tenths (0 to 999), or -1 before the first heartbeat or conviction.
+        phi_tenths: The deciding algorithm's φ in tenths (0 to 999). It is -1 if no heartbeat has arrived yet, unless
+            the node is convicted.
         silence_limits_us: The silence at which each algorithm convicts, in the order of `phi.DETECTORS`.
         convicted: Whether each algorithm has convicted the node, in the same order.
         suspended_us: How much longer convictions are suspended because the detector's own process was paused.

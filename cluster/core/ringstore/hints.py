@@ -28,7 +28,7 @@ OFF = "off"
 
 
 class HintedHandoff:
-    """The hint queue of each replica. `recovered` holds the durable hints recovered from disk, by number."""
+    """The hint queue of each replica. `recovered` holds the hints read from disk at startup, by sequence number."""
 
     def __init__(self, state: NodeState, recovered: dict[int, Hint]) -> None:
         self._state = state
@@ -49,7 +49,8 @@ class HintedHandoff:
     def store(self, target: NodeId, key: str, cells: dict[str, Cell]) -> None:
         """Store a hint for a write that the replica `target` missed.
 
-        Store nothing if hints are off, `target` has been down for longer than the hint window, or its queue is full.
+        Store nothing if hints are off, if the queue of `target` is full, or if `target` has been down for longer than
+        the policy's `hint_window_us`.
         """
         state = self._state
         policy = state.policy

@@ -48,8 +48,11 @@ class PartitionTracker:
     def find_without_drops(self, drops_by_fault: Mapping[int, int]) -> int | None:
         """Return the fault ID of a partition that dropped nothing, or None.
 
-        Some partitions can lack drops for a harmless reason: a random or repeated one may be cut short, and the drops
-        of an overlapping one may be counted for another. These are all accepted if any one of them dropped a message.
+        Two kinds of partition can show no drops for a harmless reason:
+        - A random or repeated partition may end before any message crosses it.
+        - If partitions overlap in time, the drops of one may be counted for another.
+
+        Partitions of these kinds are checked as one group. The group passes if any member dropped a message.
         """
         pooled = {
             fault.id

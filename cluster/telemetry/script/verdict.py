@@ -31,7 +31,7 @@ def derive_verdict(
 ) -> RunVerdict:
     """Return the exit code and reason for the first of these that applies.
 
-    1. `VIOLATION`: an `expect` was missed, or a safety check failed.
+    1. `VIOLATION`: the condition of an `expect` line in the script was not met, or a safety check failed.
     2. `ENVIRONMENT`: the environment failed.
     3. `UNKNOWN`: the checks are inconclusive, or a script line never succeeded.
     4. `PASS`.

@@ -133,7 +133,7 @@ def _find_abusers_over_limit(origin_requests: list[Line], abuser_ips: list[str])
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether the alarm fired when the traced error bound first exceeded the threshold, and at no other time."""
+    """Return whether the alarm fired when the sketch's error bound first passed the threshold, and only then."""
     totals_over_threshold = [
         line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ERROR_BOUND_ALARM_THRESHOLD
     ]

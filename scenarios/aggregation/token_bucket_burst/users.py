@@ -3,7 +3,7 @@
 Runs as the process `users` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
 overloads a fraud service.
 
-The traffic is the same in both variants.
+The traffic is the same in the incident's broken and fixed variants.
 
 Process args:
     users: The workload. Each item has `user` (a name), `requests` (a count) and `burst` (how many of the requests are

@@ -32,8 +32,8 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, RpcClient, serve
 
-SOLD_OUT = 410  # an RPC status, like `UNAVAILABLE`
-UNAVAILABLE = 503  # the central store is unreachable
+SOLD_OUT = 410  # the RPC status if no unit is available
+UNAVAILABLE = 503  # the RPC status if the central store is unreachable
 SHOPS = ("europe", "america")
 RAFT_BACKEND = "kv"
 REDIS_BACKEND = "redis"

@@ -4,7 +4,8 @@ A change is a new setting value (`fencing=on`) or a restart (`restart=w1`). `Ass
 helpful and needless. The decision draws on two sources:
 
 - The drill's `Rubric`, which lists the known fixes and the changes that are known to be helpful, harmful or neutral.
-- The impact in the batches (runs of the service's workload) before and after the change.
+- The *impact* (violations or unserved requests) in the batches before and after the change. A *batch* is one run of
+  the service's workload.
 
 `scenarios.drill.scoring` selects the version of the rules for a drill.
 
@@ -74,7 +75,7 @@ def mitigation_time_s(log: DrillLog) -> float | None:
 
 
 def _batch_end_s(log: DrillLog, batch_start_s: float) -> float:
-    """Return the end time of the incident's batch that started at `batch_start_s`."""
+    """Return the end time of the batch that started at `batch_start_s`. The incident must have affected it."""
     return next(batch.ended_s for batch in log.valid_affected_batches if batch.began_s == batch_start_s)
 
 
@@ -104,8 +105,8 @@ def _assess_previously_used_value(
 ) -> Assessment | None:
     """Assess a value that the setting has had before. Return None for a new value.
 
-    Undoing an earlier change is a rollback, whether the trainee or a simulated deployment made it. Entering the same
-    change again, or the current value, is a repeat.
+    Undoing an earlier change, made by the trainee or by a simulated deployment, is a rollback. Entering the same change
+    again, or the current value, is a repeat.
     """
     name, _, value = record.action.argument.partition("=")
     own = [
@@ -153,7 +154,10 @@ def _has_known_fix(log: DrillLog, at_s: float) -> bool:
 
 
 def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResult, BatchResult] | None:
-    """Return the incident's last batch before a change and its first batch after it, or None if either is missing."""
+    """Return the last batch before a change and the first batch after it, or None if either is missing.
+
+    Only batches that the incident affected are considered.
+    """
     affected = log.valid_affected_batches
     # If the change was made during the incident's first batch, that batch counts as the one before the change.
     before = [batch for batch in affected if batch.ended_s <= record.at_s] or affected[:1]

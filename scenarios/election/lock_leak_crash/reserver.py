@@ -17,7 +17,7 @@ Process args:
     alive_ms: The TTL of the lease that shows that this worker is running (see `reaper.py`).
 
 Settings:
-    ttl: "2s" gives holds a TTL of `ttl_ms`. With "none", they never expire.
+    ttl: With "2s", holds expire after `ttl_ms`, which the incident sets to 2000. With "none", they never expire.
     heartbeat: "on" renews a hold every TTL/3 during checkout.
     owner_token: "on" checks that a hold still has this purchase's token before renewing, selling or releasing it.
     atomic: "on" sets a hold and its TTL in one command. With "off", a crash can separate the two.
@@ -39,7 +39,8 @@ from scenarios.election.lock_leak_crash.reaper import Reaper
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient, serve
 
-NO_UNIT_AVAILABLE = 409  # an RPC status, like `HOLD_LOST`
+# The RPC statuses of a failed purchase.
+NO_UNIT_AVAILABLE = 409
 HOLD_LOST = 410
 
 

@@ -82,7 +82,7 @@ class Crawler:
         return new
 
     async def _call_and_record(self, operation: str, service: RpcClient, urls: list[str]) -> dict[str, Any]:
-        """Call a service and record the call in the history, because its response decides which pages are fetched."""
+        """Call a service, and log the request and response, because the response decides which pages are fetched."""
         index = self._process.history.invoke(operation, {"urls": urls})
         body = (await service.call_until_answered("claim" if operation == "confirm" else operation, urls=urls)).body
         self._process.history.ok(index, operation, body)

@@ -3,9 +3,9 @@
 Runs as the process `agent` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-This process is the same in both variants. A booking is settled once it has both a ticket and a room, or has been
-rejected and has neither. The agency only publishes requests; the subscribers are responsible for completing
-them.
+This process is the same in the incident's broken and fixed variants. A booking is settled once it has both a ticket and
+a room, or has been rejected and has neither. The agency only publishes requests; the subscribers are responsible for
+completing them.
 
 Process args: `bookings` (each with `id` and `cents`), `every_ms` (the interval between requests), `look_ms` (the
 interval between status polls).

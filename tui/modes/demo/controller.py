@@ -1,11 +1,13 @@
 """Handles the presenter's keys in a demo.
 
-A demo presents the incidents on its agenda in turn. Each has five steps: question, broken run, fixes, fixed run and
-lesson. `RunSwitcher` supplies the runs, live or recorded.
+A demo presents a list of incidents, its *agenda*. Each incident has five steps: a question for the audience, a run of
+the broken system, the fixes, a run of the fixed system, and the lesson. `RunSwitcher` supplies these two runs, live or
+recorded.
 
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.
-- Going back shows an earlier step without affecting a run. Keys that discard a run are capital letters.
+- Going back shows an earlier step without affecting a run.
+- Keys that discard a run are capital letters, such as `A` (restart).
 - If a live run is too slow or has an unexpected verdict, the demo announces a switch to a recording, if there is one.
 """
 

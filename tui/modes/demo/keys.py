@@ -6,9 +6,10 @@ from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 
-TOPICS = {"stage": "Demo"}
-SCOPES = frozenset({"global", "demo"})
-# Each group maps action names to priorities. A narrow footer drops the highest numbers first.
+TOPICS = {"stage": "Demo"}  # the help heading for each `Action.group`
+SCOPES = frozenset({"global", "demo"})  # an action is active during a demo if its `scope` is one of these
+# The footer shows groups of key hints. Each group maps action names to priorities, and a narrow footer drops the
+# highest numbers first.
 FOOTER = Footer(
     (
         {

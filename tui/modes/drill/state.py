@@ -1,4 +1,4 @@
-"""The UI state of the drill mode."""
+"""The UI state of the drill mode, in which a trainee responds to an incident from an on-call console."""
 
 from __future__ import annotations
 
@@ -19,13 +19,14 @@ class DrillState(ModeState, frozen=True):
     Attributes:
         dialog: The open dialog; "" for none.
         dialog_index: The selected line of the dialog, or `NO_SELECTION`.
-        dialog_value: In the mitigate dialog, the value chosen for the selected setting; "" follows its current value.
-        selected_line_id: The id of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
+        dialog_value: In the mitigate dialog, the new value for the selected setting; "" if none is chosen.
+        selected_line_id: The id of the selected log line, as BATCH:FILE:LINE (`4:ledger/payd:12`); "" for the newest
+            line. A *batch* is one run of the service's workload.
         selected_line_copy: A copy of that line. It keeps the line on screen after newer search results have pushed it
             out of the list, or after its batch has run again.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.
         selected_item: The key of the selected row in the METRICS, PROCESSES or CHANGES pane.
-        batch: The number of the displayed batch (one run of the workload); 0 for the newest.
+        batch: The number of the displayed batch; 0 for the newest.
         process_filter: The process by which the log is filtered.
         previous_pane: The 1-based number of the pane that was focused before the dialog opened.
         has_seen_metrics: Whether the METRICS pane has had the focus since the first alert.

@@ -127,7 +127,7 @@ class SharedDrill:
         self.run.update_view()
 
     def dismiss_instructor(self, member: Member) -> None:
-        """Remove an instructor whose link was revoked. If no other instructor remains, resume a paused drill."""
+        """Remove an instructor whose invitation URL was revoked. If no instructor remains, resume a paused drill."""
         if (instructor := self._instructors.pop(member, None)) is not None:
             instructor.leave()
             self.run.update_view()

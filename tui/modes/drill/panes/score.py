@@ -1,4 +1,4 @@
-"""The debrief's SCORE pane: the total, the points for each part, and the reason for every lost point."""
+"""The SCORE pane, shown after a drill: the total, the points per category, and the reason for every lost point."""
 
 from __future__ import annotations
 

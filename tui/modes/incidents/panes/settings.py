@@ -1,5 +1,7 @@
 """The settings pane of the run screen: each setting's value in the broken and fixed variants.
 
+A *variant* is a configuration of the incident's system: the broken one fails, and the fixed one does not.
+
 An arrow (→) marks a value that the user has chosen for the next run. A star (*) marks a value that the displayed run
 used instead of the spec's default.
 """
@@ -51,7 +53,10 @@ def preferred_width(view: IncidentView) -> int:
 
 
 def _column_offsets(view: IncidentView, settings: list[SettingInfo], position_text: str) -> list[int]:
-    """Return the offsets of each variant's values and of the last note. `position_text` is the heading's " 2 of 5"."""
+    """Return the offset of each variant's column, and then of the column for notes such as `LIVE_NOTE`.
+
+    `position_text` is the selection's position as the heading shows it, such as " 2 of 5".
+    """
     offsets = [
         COLUMN_GAP + max([len(f"setting{position_text}"), *(len(setting.name) for setting in settings)]) + COLUMN_GAP
     ]

@@ -1,4 +1,7 @@
-"""The horizontal layout of the timeline. Each *lane* (line) has a label, followed by cells that represent time."""
+"""The horizontal layout of the timeline of an incident run.
+
+Each *lane* (line) has a label, followed by character cells. Each cell represents an equal interval of time.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ class TimeAxis:
 
 
 def render_axis_labels(variant: str, axis: TimeAxis, span_ns: int) -> Line:
-    """Render the timeline's heading: the variant's name and the times along the axis."""
+    """Render the timeline's heading: the name of the run's variant (broken or fixed) and the times along the axis."""
     spans = render_label(VARIANT_LABELS[variant], "heading")
     step_s = next((step for step in TICK_INTERVALS_S if step * 1e9 / axis.cell_ns >= TICK_WIDTH), TICK_INTERVALS_S[-1])
     ticks = int(span_ns / (step_s * 1e9))

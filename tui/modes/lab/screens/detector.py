@@ -1,4 +1,4 @@
-"""The Phi screen: a chart of one observer's failure detectors for one peer, and the list of peers to select from."""
+"""The Phi screen: a chart of how one node's failure detectors assess one peer, and a list for selecting the peer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Derives the state of servers from the cluster view, and the commands with which a user connects to them."""
+"""Describes the real servers in a lab, such as etcd or Redis: their states, and the commands to connect to them."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def servers_in_state(view: ClusterView, *states: str) -> list[str]:
 
 
 def describe_server_state(view: ClusterView, node: NodeId) -> str:
-    """Name a server's state, with the Raft term from its latest role query: `follower t3`."""
+    """Format a server's state and the Raft term that it last reported, such as `follower t3`."""
     state = server_state(view, node)
     traffic = traffic_of(view, node)
     if state == "follower" and not traffic.role:
