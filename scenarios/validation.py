@@ -25,7 +25,7 @@ from scenarios.spec.positions import line_by_key
 
 
 class Validation(msgspec.Struct, frozen=True):
-    """The result for one incident. `slug` is "" if the spec has none."""
+    """The result for one incident. `slug` is the incident's name, or "" if the spec gives none."""
 
     path: str
     slug: str

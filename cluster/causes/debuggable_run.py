@@ -1,7 +1,7 @@
 """`DebuggableRun`: the interface through which the debugger reads a simulated run, a running lab or a recording.
 
 A run is a sequence of numbered steps. A simulated run computes them on demand, and can be forked into *branches*:
-alternative continuations from one step. Other runs have only their recorded steps.
+alternative continuations from one step. A running lab or a recording has only the steps recorded so far.
 """
 
 from __future__ import annotations
@@ -91,5 +91,5 @@ class DebuggableRun(Protocol):
         ...
 
     def find_matches(self, pattern: Pattern, after: int) -> Iterator[Match]:
-        """Yield the matches of a pattern after step `after`."""
+        """Yield the matches of a user's search pattern, such as `RequestVote from n4`, later than step `after`."""
         ...

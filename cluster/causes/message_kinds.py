@@ -23,9 +23,9 @@ class MessageKind(msgspec.Struct, frozen=True):
     """A kind of message, such as Raft's `VoteResponse`.
 
     Attributes:
-        alias: Another name that patterns accept.
-        is_response: Whether the message is a response. The diagram groups responses by receiver, and other messages by
-            broadcast.
+        alias: Another name by which the user can search for these messages.
+        is_response: Whether the message is a response. In the diagram, similar responses to one node share a row.
+            Other messages share a row if they were sent as one broadcast.
         awaited_by: The role that waits for this message, such as "candidate", or "". If the receiver has another role,
             the message is late, and the diagram may collapse it.
     """

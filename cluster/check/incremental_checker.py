@@ -96,7 +96,8 @@ class IncrementalChecker:
     def replay_record(self, kind: str, op: RegisterOp) -> Violation | None:
         """Check a record of a finished history, and return the violation that it reveals, if any.
 
-        `kind` is "invoke", "ok", "fail" or "info". `op` must already have its `outcome`, `value` and `returned_us`.
+        `kind` is "invoke", "ok", "fail" or "info" (an unknown outcome).
+        `op` must already have its `outcome`, `value` and `returned_us`.
         """
         if kind == "invoke":
             self.pending[op.process] = op
@@ -113,7 +114,10 @@ class IncrementalChecker:
         return self._search_burst(is_final=False)
 
     def drop_operation(self, process: int) -> None:
-        """Stop tracking the operation of `process`. No later operation may depend on its effect."""
+        """Stop tracking the pending operation of the client `process`.
+
+        The caller must ensure that no later operation depends on the dropped operation's effect.
+        """
         if not self._in_burst:
             self.pending.pop(process, None)
             self.tracker.drop_operation(process)
@@ -242,7 +246,10 @@ class IncrementalChecker:
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
     def _reject(self, op: RegisterOp) -> Violation | None:
-        """Stop checking, because no configuration allows `op`. Return the violation, if it is proven."""
+        """Stop checking, because no configuration allows `op`, and return the violation.
+
+        If the tracker dropped configurations to save time, set the verdict to "unknown" and return None instead.
+        """
         self.rejected_at_us = op.returned_us
         if self.tracker.is_incomplete:
             # Some configurations were dropped to save time, and one of them might have allowed `op`.

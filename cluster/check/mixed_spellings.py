@@ -28,10 +28,10 @@ _THOUSANDS_SEPARATOR = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]
 
 
 def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
-    """Raise `Malformed`, naming both lines, if a key or value is spelled in two ways.
+    """Raise `Malformed` if a key or value is spelled in two ways. The error gives the line number of each spelling.
 
     Also reject a word such as "null" or "none" that was observed but never written, since it probably means absent.
-    The values of keys with appends are not checked.
+    If a key has `append` operations, only its name is checked, not its values.
     """
     names: dict[str, Operation] = {}
     for key, operations in by_key.items():

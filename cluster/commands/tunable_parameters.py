@@ -67,7 +67,7 @@ class TunableParameter(msgspec.Struct, frozen=True, kw_only=True):
         return int(number) if number == int(number) else None
 
     def format(self, value: ParameterValue) -> str:
-        """Format a value so that `parse` returns it."""
+        """Format a value as a user would type it. This is the inverse of `parse`."""
         if isinstance(value, str):
             return value
         if self.kind == "duration":

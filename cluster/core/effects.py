@@ -36,8 +36,8 @@ class FromGossip(msgspec.Struct, frozen=True, gc=False):
 class FromClient(msgspec.Struct, frozen=True, gc=False):
     """A client request. The runtime chooses `token` and uses it to route the reply.
 
-    A *watch* is a request with many replies. To acknowledge or cancel one, a client sends `Acknowledge` or `Unwatch`
-    with the watch's token. Those two get no reply of their own.
+    A *watch* is a request with many replies. The client confirms the replies with `Acknowledge`, and cancels the watch
+    with `Unwatch`. These two operations use the watch's token, and get no reply.
     """
 
     token: int
@@ -133,7 +133,7 @@ class SendReply(msgspec.Struct, frozen=True, gc=False):
 
 
 class AppliedDigest(msgspec.Struct, frozen=True, gc=False):
-    """The digest of all entries applied up to `index`, for checking state machine safety (§5.4.3)."""
+    """The digest of all entries applied up to `index`, for checking state machine safety (Raft paper §5.4.3)."""
 
     index: int
     term: int

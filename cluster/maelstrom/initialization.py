@@ -53,7 +53,7 @@ class Initializer:
     """Tracks the handshakes, and adds each node that completes one to `ready_nodes`.
 
     `init` is the first line that every process reads. A failed handshake aborts a run that is still starting. If a
-    restarted node fails its handshake later, the run continues, and the `protocol` check reports a violation.
+    restarted node fails its handshake later, the run continues, and the failure is reported as a protocol violation.
     """
 
     def __init__(

@@ -2,12 +2,13 @@
 
 The *router* is the process that carries all messages of the nodes, which are user-supplied programs. The *engine*
 (`cluster.maelstrom.engine`) is the pure logic that routes their messages; this module does its I/O. The
-*supervisor* is the process that controls the lab. Reports for it wait in the engine's *outbox* until they are flushed.
+*supervisor* is the process that controls the lab. The engine queues its reports to the supervisor in an *outbox*.
 
 Invariants:
 - The router has one thread, and never blocks on a node. Writes to the supervisor do block, so that unsent reports
   cannot accumulate in memory.
-- The router keeps running while the lab is frozen, so that an operator can inspect, edit and deliver messages.
+- The router keeps running while the lab is frozen (all nodes are paused), so that an operator can inspect, edit and
+  deliver messages.
 - The router exits when the supervisor disconnects. On SIGTERM it first closes each node's stdin and saves the nodes'
   remaining stderr output.
 """

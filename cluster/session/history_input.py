@@ -1,4 +1,7 @@
-"""Opens a client history, the log of the clients' operations, from a file, standard input, a string or a recording."""
+"""Opens a client history, the log of the clients' operations, from a file, standard input, a string or a recording.
+
+A *recording* is a saved lab session, which includes the client history.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
 
 
 class RecordedWorkload(NamedTuple):
-    """The workload and consistency models that a recording names. Both are empty for the built-in nodes."""
+    """The workload and consistency models stored in a recording. Both are empty if faultline's own nodes ran."""
 
     workload: str = ""
     consistency: tuple[str, ...] = ()
@@ -36,7 +39,7 @@ class OpenHistory(NamedTuple):
     entries: Iterator[HistoryEntry]
     skipped: SkipReasons  # why input was skipped; it grows as `entries` is consumed
     recorded_workload: RecordedWorkload | None  # None unless the source is a recording
-    parser: Iterator[HistoryEntry]  # initially the same as `entries`, which a caller may replace with a wrapper
+    parser: Iterator[HistoryEntry]  # the original `entries`, kept for `close` in case a caller wraps `entries`
 
     def close(self) -> None:
         """Free the text of a partly read history."""

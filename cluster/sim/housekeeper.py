@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 # The time between two rounds, enough for a few thousand writes. Most runs end before the first round.
 HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
-# A round keeps the generation that was current in the previous round, and this many older ones. The linearizability
-# checker still tracks their keys.
+# How many generations are kept before the one that was current in the previous round. They must not be deleted yet,
+# because the linearizability checker still tracks their keys.
 GENERATIONS_KEPT = 8
 _CLIENT_NUMBER = 999  # cannot clash with other clients' ids, which are a small number plus a multiple of 1,000
 _BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision

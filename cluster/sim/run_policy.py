@@ -28,7 +28,7 @@ _SLOW_DETECTOR = DetectPolicy(
 
 
 def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
-    """Build the protocol settings of the nodes, including the injected bugs and `Setup.tuning`."""
+    """Build the protocol settings of the nodes, including the injected bugs and the user's `--set` options."""
     raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
         lower, upper = setup.election_us

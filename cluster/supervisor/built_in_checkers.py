@@ -1,7 +1,7 @@
-"""Runs the safety checks of a lab of built-in nodes.
+"""Runs the safety checks of a lab that runs faultline's own Raft nodes.
 
 - `linearizable` checks the client history. For example, a read must not return a value that was already overwritten.
-- `acked` checks that no acknowledged write was lost. The clients read their writes back for it.
+- `acked` checks that no acknowledged write was lost. To verify this, the clients read their writes back.
 - The *monitors* each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
 """
 

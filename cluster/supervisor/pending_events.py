@@ -1,4 +1,6 @@
-"""The bounded queue of events for one attached client, so that a slow client cannot exhaust the supervisor's memory.
+"""The queue of events that the supervisor (the lab controller) has yet to send to one client, such as a dashboard.
+
+The queue is bounded, so that a slow client cannot exhaust the supervisor's memory.
 
 Some events are *periodic*, such as a node's state report. While a client is behind, a periodic event replaces the
 previous one of its kind in the queue.

@@ -13,8 +13,8 @@ Value = TypeVar("Value")
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
     """Evict one line if the log exceeds its limit.
 
-    The oldest line that is not a key event (`KEY_EVENT_KINDS`, such as a fault) is evicted. If the older half of the
-    log has only key events, the first line is evicted.
+    Important lines (`KEY_EVENT_KINDS`), such as faults, are kept longer: the oldest unimportant line is evicted. If
+    every line in the older half of the log is important, the oldest line is evicted instead.
     """
     if len(log) <= LOG_LINES_MAX:
         return log

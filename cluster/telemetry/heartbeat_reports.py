@@ -30,13 +30,13 @@ from cluster.telemetry.view import ClusterView, HeartbeatReport
 HISTORY_US: Final[Micros] = 30 * SECOND
 # The total size of the stored reports. Above about 50 nodes, this limit shortens the history.
 HISTORY_BYTES_MAX: Final = 2_400_000
-# The limit on stored reports per node. It matters in slow motion, when nodes report at their usual real-time rate
-# although the lab's clock runs slower.
+# The limit on stored reports per node. It matters when the user slows down the lab's clock: nodes still report at
+# their usual real-time rate, so more reports fall within `HISTORY_US`.
 REPORTS_MAX: Final = 1_200
 ARRIVALS_MAX: Final = 8  # heartbeat arrivals per peer in one report
 NO_HEARTBEAT: Final = -1
 
-_MILLIS_MAX: Final = 1 << 40  # decades; a larger value is damage
+_MILLIS_MAX: Final = 1 << 40  # decades; a larger value means that the report is corrupt
 _Millis = Annotated[int, msgspec.Meta(ge=0, le=_MILLIS_MAX)]
 
 
@@ -68,7 +68,7 @@ class PeerSample(msgspec.Struct, frozen=True):
         std_us: Their standard deviation, before the minimum `tuning.std_floor_us` is applied.
         alive: False if the observer suspects the peer.
         arrivals_us: When each heartbeat since the previous report arrived, on the lab's clock.
-        tuning: The observer's settings. They include the choice of the *active* detector among several algorithms.
+        tuning: The observer's settings. They select the *active* detector, the algorithm that the observer uses.
     """
 
     lab_us: Micros

@@ -1,6 +1,6 @@
-"""The fields that a server file adds to the JSON report of `faultline own`.
+"""Builds the extra fields of the JSON report for a lab that runs real servers.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+The `faultline own` command starts such a lab from a *server file*, a TOML description of servers such as etcd.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ class TrafficView(msgspec.Struct, frozen=True):
 
     Attributes:
         failure: The error message if `phase` is `PHASE_FAILED`.
-        started_us: When the workload started, which is time zero of scripts; 0 before that.
+        started_us: When the workload started, or 0 if it has not. Times in a command script count from this moment.
         counts: The router's latest counters, by node, link and message type.
         messages: The newest messages, by ID.
         held: The messages that wait for the user to release them, by ID, even if `messages` no longer has them.

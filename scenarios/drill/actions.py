@@ -6,7 +6,7 @@ a batch. Commands are typed at the on-call console, or read from a script that a
     at 6 ack                             # 6 seconds after the page, acknowledge the page
     at 8 severity 2
     at 10 update Investigating           # post a status update
-    at 20 pin ledger/payd order-1003     # mark this log file's latest line with the phrase as evidence
+    at 20 pin ledger/payd order-1003     # mark as evidence the last line of log ledger/payd that contains "order-1003"
     at 25 diagnose expired_lock          # choose one of the offered root causes
     at 26 detail w1                      # answer the incident's question, such as which node is affected
     at 27 note w1 paused with the lock   # write the summary of the post-mortem
@@ -103,7 +103,7 @@ class LineId(msgspec.Struct, frozen=True):
 
 
 class DrillAction(msgspec.Struct, frozen=True):
-    """A parsed command.
+    """A parsed command. Saved drills store `argument` as "what" and `root_cause_id` as "answer_id".
 
     Attributes:
         verb: The stored verb.
@@ -162,10 +162,10 @@ def to_display_name(word: str) -> str:
 def parse_drill_script(
     text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
 ) -> tuple[DrillAction, ...]:
-    """Parse the script `name` into actions sorted by `at_s`. Raise one `UsageError` that lists all invalid lines.
+    """Parse a script into actions sorted by `at_s`. Raise one `UsageError` that lists all invalid lines.
 
-    `choices` are the root causes that the drill offers. A script may also name one of `former_choices`, which earlier
-    versions of faultline offered.
+    `name` identifies the script in errors. `choices` are the root causes that the drill offers. A script may also use
+    one of `former_choices`, which earlier versions of faultline offered.
     """
     actions = list[DrillAction]()
     errors = list[str]()

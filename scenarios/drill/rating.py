@@ -6,7 +6,7 @@ from enum import Enum, auto
 
 
 class Rating(Enum):
-    """The measured effect of one setting, compared with the broken variant."""
+    """The measured effect of changing one setting, compared with the incident's original, broken configuration."""
 
     FIXES = auto()
     PART_OF_FIX = auto()
@@ -21,7 +21,7 @@ class Rating(Enum):
 
     @property
     def json_value(self) -> str:
-        """Return the released value of `changed[].does` in `drill --json`."""
+        """Return this rating as `drill --json` prints it in `changed[].does`. These public values must not change."""
         return _JSON_VALUES[self]
 
 

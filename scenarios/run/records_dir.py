@@ -1,7 +1,9 @@
-"""Creates the directory that holds a run's records, and writes the run's inputs and verdict to it.
+"""Creates the directory that holds an incident run's logs (*records*), and writes its inputs and verdict there.
 
-Its name gives the start time, the incident and the variant: `20250131-120000.000-stale-lock-holder-broken`. The name
-ends in `-changed` if the user changed the settings, the faults or the workload.
+The directory's name gives the start time, the incident, and the variant (such as the broken or the fixed system):
+`20250131-120000.000-stale-lock-holder-broken`.
+
+The name ends in `-changed` if the user changed the settings, the faults or the workload.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Finds the errors in a well-typed `IncidentSpec`: values that are out of range, and references to unknown names.
 
-An example is a fault whose target is not a process of the spec. Most tables have their checks in their own module.
+An example is a fault whose target is not a process of the spec. For most of the spec's TOML tables, this module calls
+the checks in the module that defines the table.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
 def spec_errors(spec: IncidentSpec) -> Iterator[str]:
-    """Yield the validation errors that the types alone cannot catch, each starting with its key."""
+    """Yield the validation errors that the types alone cannot catch, each starting with the offending TOML key."""
     # The counts come first: every other check builds a name for each process and server.
     yield from process_count_errors(spec.processes)
     yield from server_count_errors(spec.backends)
@@ -138,7 +139,7 @@ def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport)
 
 
 def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
-    """Validate the references to settings in the matrix, the backends and the conflicts."""
+    """Check that the spec's matrix, backend and conflict tables refer only to settings that the spec defines."""
     known = spec.assignments
     allowed = {setting.name: setting.values for setting in spec.settings}
     if spec.matrix is not None:

@@ -3,7 +3,8 @@
 Invariants:
 - Standard output carries only the requested result (with `--json`, exactly one document). Everything else goes to
   standard error.
-- Exit codes: 0 success, 1 violation, 2 usage error or malformed input, 3 vacuous or unknown, 4 environment failure.
+- Exit codes: 0 success, 1 violation, 2 usage error or malformed input, 3 inconclusive (the verdict is "vacuous" or
+  "unknown"), 4 environment failure.
 - An error is reported in one line. An unexpected exception is an internal error and exits with code 4.
 - A failed write to standard error does not change the exit code. A failed write to standard output is reported,
   together with the original exit code, and exits with code 4.
@@ -98,7 +99,7 @@ _EXPECTED_ERRORS = (FaultlineError, OSError, KeyboardInterrupt, click.ClickExcep
 
 
 class LazyCommandGroup(click.Group):
-    """A group that imports `command` from `tui.cli.<name>` on demand, so that `--help` does not import Textual."""
+    """A group that imports the module `tui.cli.<command>` on demand, so that `--help` does not import Textual."""
 
     context_class = HelpContext
     HELP: ClassVar[dict[str, str]] = {

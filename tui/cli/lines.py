@@ -74,7 +74,7 @@ USER_NODE_QUERIES: Queries = {
 
 
 def run_line_client(spec: LabSpec, steps: Steps) -> int:
-    """Start a lab, and run the line-based client and the script `steps`, which may be empty. Return the exit code."""
+    """Start a lab with the line-based client, and return the exit code. `steps` are timed commands to run, if any."""
 
     async def open_and_run() -> int:
         return await _run_client(await LiveSession.open(spec), steps)

@@ -16,7 +16,10 @@ class CellPosition(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """The cells from `first` to `last` inclusive, in either order. `left` and `right` bound the content area."""
+    """The cells from `first` to `last` inclusive. `last` may come before `first`.
+
+    A fully selected line extends from column `left` up to, but not including, column `right`.
+    """
 
     first: CellPosition
     last: CellPosition

@@ -1,14 +1,14 @@
 """Builds the `Policy` (protocol settings) of the built-in Raft cluster from the backend options in an incident spec.
 
 Keys of `timers_ms`:
-    heartbeat: The heartbeat interval, in milliseconds or as a fraction of the election timeout ("T/3", "T*0.9").
+    heartbeat: The heartbeat interval, in milliseconds or as a fraction of the election timeout T ("T/3", "T*0.9").
     election: The minimum election timeout.
     spread: The range of the randomized election timeout. With "wide", the maximum is twice the minimum, as in the Raft
         paper. With "narrow", it is 10% above the minimum.
     lease: The shortest lease TTL that clients request. The built-in cluster ignores this key. It matters when real etcd
         replaces that cluster, because etcd has a minimum TTL.
 
-Times are in milliseconds. The run's time scale multiplies all timers equally, including the defaults.
+Times are in milliseconds. To speed up or slow down a run, `scale` multiplies all timers, including the defaults.
 """
 
 from __future__ import annotations

@@ -33,5 +33,5 @@ def describe_entry(entry: Entry) -> str:
 
 
 def describe_membership_change(turn: Turn) -> str:
-    """Describe how a turn changed the node's membership, or return "" if it did not."""
+    """Describe how a node's membership changed while it handled one input (`turn`). Return "" for no change."""
     return describe_role_membership_change(build_raft_effects(turn).role)

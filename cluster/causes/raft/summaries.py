@@ -70,7 +70,7 @@ def client_requests(turn: Turn) -> tuple[FromClient, ...]:
 
 
 def unwrap_operation(request: FromClient) -> object:
-    """Return a request's operation without its session wrapper."""
+    """Return a request's operation without the `InSession` wrapper that identifies the client's session."""
     return request.operation.write if isinstance(request.operation, InSession) else request.operation
 
 
@@ -148,7 +148,7 @@ def add_raft_details(handled: InputHandled, turn: Turn) -> InputHandled:
 
 
 def build_node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:
-    """Summarize a node's state after `step`. Return `TraceIncomplete` if that part of the trace is missing."""
+    """Summarize a node's state as of `step`. Return `TraceIncomplete` if that part of the trace is missing."""
     gap = trace.gap_at(node, step)
     if gap is not None:
         return build_gap_claim(gap, step)

@@ -57,7 +57,7 @@ def check_set(operations: Sequence[Operation]) -> Result:
 
 
 def _read_elements(read: Operation) -> tuple[Hashable, ...]:
-    """Return the elements of a successful read. Null is the empty set, as Go encodes it."""
+    """Return the elements of a successful read. Null counts as empty, because Go encodes a nil slice as null."""
     if read.value is not None:
         raise malformed_value(read.line, "read request", read.value, "null, because the history must have only one set")
     if read.result is None:
@@ -124,9 +124,10 @@ def _report_lost(lost: OperationByElement, known: OperationByElement) -> list[An
 def _measure_propagation(
     elements: Iterable[Hashable], known: OperationByElement, last_misses: OperationByElement
 ) -> dict[str, float]:
-    """Return quantiles of the time from when an element is known until the last read that misses it begins.
+    """Return quantiles of the elements' propagation times.
 
-    This is Maelstrom's `stable-latencies`. The result is empty if the history has no times.
+    A propagation time starts when the element becomes known, and ends at the start of the last read that lacks it.
+    This is Maelstrom's `stable-latencies`. The result is empty if the history has no timestamps.
     """
     delays_ns = []
     for element in elements:

@@ -44,14 +44,14 @@ class Heal(BaseCommand, frozen=True):
 
 
 class Undo(BaseCommand, frozen=True):
-    """Reverts the requesting client's most recent fault or tuning change."""
+    """Reverts the requesting client's most recent fault or parameter change (`tune` command)."""
 
     def canonical(self) -> str:
         return "undo"
 
 
 class Reset(BaseCommand, frozen=True):
-    """Heals all faults, reverts all tunings, erases all disks and restarts all nodes."""
+    """Heals all faults, reverts all parameter changes, erases all disks and restarts all nodes."""
 
     def canonical(self) -> str:
         return "reset"

@@ -1,5 +1,8 @@
 """The state that the components of one ring store node share: its rows, the ring, timers and pending output.
 
+The ring store is a Cassandra-style database. The *ring* assigns keys to nodes. A *row* holds the data of one key, as
+one *cell* (a timestamped value) per column.
+
 The node does no I/O. It handles one input at a time (a *step*) and returns *effects* for its runtime to perform. For
 example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 

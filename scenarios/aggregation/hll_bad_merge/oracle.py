@@ -20,7 +20,8 @@ from scenarios.records import OracleResult, Records, RunParams, Violation
 
 SHARD_COUNT = 10
 MIN_USERS_PER_SHARD = 5_000
-# The number of registers in the smallest sketch, which determines the standard error.
+# The number of registers in the smallest sketch, which determines the standard error. A sketch of precision p has
+# 2^p registers. With the setting `precision=mixed`, the lowest precision among the shards is 13.
 MIN_REGISTERS_BY_PRECISION_SETTING = {"mixed": 1 << 13, "14": 1 << 14}
 
 

@@ -1,4 +1,4 @@
-"""Slot ownership, without I/O: a node's map of claims with epochs, and a client's cache of owners.
+"""Tracks which node owns each slot, as seen by a node (`SlotMap`) and by a client (`SlotCache`). Does no I/O.
 
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.

@@ -23,7 +23,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"user": f"user-{number:03d}"} for number in rng.sample(range(1_000), USERS)]
 
 
-# Each case starts from the broken variant.
+# Each case overrides some of the settings that reproduce the incident (the "broken" variant).
 METAMORPHIC = (
     MetamorphicCase(
         name="per-field columns with skewed clocks",

@@ -103,7 +103,7 @@ class LabDriver:
 
     @property
     def settings(self) -> dict[str, str]:
-        """The placeholder value of each operation. These values never change."""
+        """A fixed placeholder value for each operation, because `Driver` treats operations as settings with values."""
         return self._spec.variant_settings("broken")
 
     def build_resume_state(self) -> ResumeState | None:
@@ -238,7 +238,7 @@ class LabDriver:
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 
     async def measure_unmitigated_violations(self) -> int:
-        """Return how many seconds of a batch an alert would fire if the trainee did nothing: all of them."""
+        """Return the length of a batch in seconds: if the trainee did nothing, an alert would fire throughout."""
         return round(self._batch_s)
 
     # ---- commands of the trainee and the instructor

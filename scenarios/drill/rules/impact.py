@@ -1,8 +1,8 @@
 """Scores the customer impact of a drill under version 2 of the scoring rules.
 
 The service's workload runs repeatedly, and each run is a batch. The trainee has a *target time* to mitigate, counted
-from the first page. A batch that starts after that deadline is *late*. The late batches that still have impact cost
-this share of the points:
+from the first page. A batch that starts after that deadline is *late*. A batch's *relative impact* is 0 for a
+healthy service, and 1 if it is as bad as without any mitigation. The late batches cost this share of the points:
 
     sum(relative impact * duration) / (IMPACT_BUDGET_FACTOR * target time)
 
@@ -39,8 +39,9 @@ def response_start_s(log: DrillLog) -> float:
 def relative_impact(log: DrillLog, batch: BatchResult) -> float:
     """Return a batch's impact, where 1 is as bad as a batch without any mitigation.
 
-    For example, 5 violations instead of 10 give 0.5. So does serving only half of the requests. The worse measure
-    counts.
+    The result is the larger of two ratios:
+    - The violations, relative to an unmitigated batch. For example, 5 violations instead of 10 give 0.5.
+    - The share of the requests that were not served.
     """
     return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)
 

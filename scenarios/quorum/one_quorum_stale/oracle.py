@@ -62,7 +62,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _check_read(read_invocation: Line, read_result: Line, saves: list[Line]) -> Iterator[Violation]:
-    """Yield a violation if a read missed a write acknowledged before it began. Concurrent writes may be missed."""
+    """Yield a violation if a read missed a write acknowledged before it began. Missing a concurrent write is valid."""
     cart = read_result["value"]["cart"]
     version_read = read_result["value"]["version"]
     acked_before_read = [

@@ -1,4 +1,4 @@
-"""Oracle: check that every payment confirmed to the batch client has its own charge in the payment service's ledger.
+"""Oracle: check that every payment confirmed to the client has its own charge in the payment service's ledger.
 
 Part of the idempotency-key-collision incident, in which distinct payments share an idempotency key and are skipped as
 retries.

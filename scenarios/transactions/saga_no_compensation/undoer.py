@@ -43,7 +43,7 @@ class Compensator:
             self._process.trace("comp.ignored", booking=booking["id"])
 
     async def undo(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Refund the payment and cancel the ticket, with a failpoint between the two."""
+        """Refund the payment and cancel the ticket. A fault can be injected between the two steps."""
         await messaging.call_payd(self._process, self._payments, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
         await self._airline.call_until_answered("cancel", **booking)

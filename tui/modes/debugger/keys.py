@@ -10,7 +10,7 @@ from tui.state import UiState
 
 HELP_HEADING_BY_GROUP = {"debugger": "Timeline"}
 
-# The footer has one dict for each run of keys between two separators. A dict maps an action's name to its priority.
+# The footer has one dict for each group of adjacent key hints. A dict maps an action's name to its priority.
 # When the terminal is too narrow for all keys, those with priority 0 stay longest. Ties are broken by name.
 _FOOTER_PRIORITIES = (
     {"create-partition": 3},  # only in the timeline tab
@@ -27,8 +27,9 @@ _FOOTER_PRIORITIES = (
     {"undo": 5, "heal-all": 4, "freeze": 0},
     FOOTER_TAIL_PRIORITIES,
 )
-# The keys that each kind of run lacks. In `faultline debug`, the space bar freezes or resumes a live cluster. The u key
-# returns to the parent branch of a simulation, or undoes the last fault in a live cluster.
+# The actions that do not apply to each kind of run. A *branch* is an alternative continuation of a simulation.
+# - "freeze-or-resume" (the space bar in `faultline debug`) pauses or resumes a live cluster.
+# - "leave-branch-or-undo" (u) returns to a simulation's parent branch. In a live cluster, it undoes the last fault.
 _UNAVAILABLE_ACTIONS = {
     RunSource.SIMULATION: ("freeze-or-resume",),
     RunSource.LIVE: ("compare-branches",),

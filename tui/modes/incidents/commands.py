@@ -1,7 +1,8 @@
 """Tab completion and previews for the `:` prompt of an incident run, which takes commands such as `pause w1 2s`.
 
-The functions take the `text` typed so far, and the `variant` whose run will receive the command. The preview is the
-help that appears below the prompt while the user types. A *live setting* is one that can be changed during a run.
+The functions take the `text` typed so far, and a `variant`, such as "broken" or "fixed", that selects the run to
+receive the command. The preview is the help that appears below the prompt while the user types. A *live setting* is one
+that can be changed during a run.
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ class NodeMarkToggled(ModeChange, frozen=True):
 
 
 class OptionCycled(ModeChange, frozen=True):
-    """Selects the next value of "order" or "layout"."""
+    """Selects the next node sort order if `option` is "order", or the next topology layout if it is "layout"."""
 
     option: str
 
@@ -59,7 +59,7 @@ class OptionCycled(ModeChange, frozen=True):
 
 
 class LogGroupSelected(ModeChange, frozen=True):
-    """Selects an entry of the event log, or follows new events again if `group_id` is None."""
+    """Selects the event log entry with the ID `group_id`. None makes the log follow new events again."""
 
     group_id: GroupId | None
 
@@ -100,7 +100,7 @@ def newest_own_fault(view: ClusterView, client_name: str) -> FaultView | None:
 def describe_undo(view: ClusterView, client_name: str) -> StatusText:
     """Describe the fault or setting change that the undo key would revert.
 
-    For a fault, the full text also describes the effect of undoing it, and the short text does not.
+    For a fault, the text also describes the effect of undoing it. The short form, for narrow terminals, omits that.
     """
     newest = newest_own_fault(view, client_name)
     tuning = view.undoable_tuning(client_name)

@@ -1,6 +1,7 @@
 """The demo's agenda: one line per incident with its planned start time.
 
-The audience can see the agenda, so it shows headlines instead of incident names and verdicts, which reveal answers.
+The audience can see the agenda, so it shows only each incident's headline. Names and verdicts would reveal the answers
+to the questions that the demo asks the audience.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The debrief's TIMELINE pane: the result, faults and trainee actions of each batch (workload run), then all events."""
+"""The TIMELINE pane of the debrief that follows an on-call drill.
+
+A drill runs its workload repeatedly, and each run is a *batch*. A table shows each batch's result, its faults and the
+trainee's actions. Below the table is a list of all events.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A diagram for the run panel that condenses a table with too many rows to list, such as 100 keys on three replicas.
 
 Each table column (a replica) becomes a tile: a grid with one glyph per table row (a key). A key has the same position
-in every tile, and in both the broken and the fixed run. The glyphs are:
+in every tile, even across the runs that are compared (an incident with and without its fix). The glyphs are:
 - ✖ or ✓ if the value meets the column's `bad` or `good` condition (see `scenarios.spec.view`).
 - A dot if there is no value.
 - Otherwise, the value's first letter.
@@ -27,7 +27,7 @@ from tui.widgets.drawing.spans import clip, pad, width_of
 MIN_WIDTH = 10
 MIN_HEIGHT = 3
 TILE_GAP = 2
-# The value styles, in the order in which a tile's title prefers to count them. "" is the style of a neutral value.
+# A tile's title counts the values of one display style: the first of these that occurs. "" is the neutral style.
 STYLE_PRIORITY = ("bad", "warn", "good", "")
 
 

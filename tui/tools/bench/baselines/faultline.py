@@ -31,7 +31,7 @@ STATE_INTERVAL_US: Final = 100 * MS  # the time between a node's status reports
 
 
 class Faultline:
-    """A cluster of faultline nodes, each started as a new process instead of being forked as in a lab."""
+    """A cluster of faultline nodes. Each starts in a new interpreter, not from the fork server that a lab uses."""
 
     name = "faultline"
 

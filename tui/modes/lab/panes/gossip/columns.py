@@ -65,7 +65,10 @@ def align_in_column(text: str, column_width: int) -> str:
 
 
 def render_column_headings(layout: ColumnLayout, indent: int) -> list[list[Span]]:
-    """Render one row of node names, or two rows of stacked digits, after `indent` spaces."""
+    """Render the node names above the columns, after `indent` spaces.
+
+    If the columns are too narrow for names, write each node's number vertically in two rows: 1 above 2 for n12.
+    """
     blank = " " * indent
     if layout.column_width >= COLUMN_WIDTH_MAX:
         text = SIDE_SEPARATOR.join(

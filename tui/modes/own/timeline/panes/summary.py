@@ -1,4 +1,7 @@
-"""The timeline's summary bar: the leaders and violations at the selected step, and the messages that await delivery."""
+"""The summary bar of the message timeline.
+
+It shows the leaders and any violation at the selected point in the run, and the number of messages awaiting delivery.
+"""
 
 from __future__ import annotations
 
