@@ -1,8 +1,8 @@
 """Exports a trace as JSON in Chrome's Trace Event Format, which the Perfetto trace viewer displays as a timeline.
 
 Each node has a horizontal *track*. Each *turn*, the node's handling of one input, is a bar on that track, called a
-*slice*. For example, a vote request is an arrow from the slice that sent it to the slice that received it. Leader terms
-and faults are slices too. Lost messages and violations are *markers*, which have no duration.
+*slice*. A message is an arrow from the slice that sent it to the slice that received it. Leader terms and faults are
+slices too. Lost messages and invariant violations are *markers*, which have no duration.
 
 Invariant: slices on a track never partly overlap. Perfetto attaches each end of an arrow to the innermost slice at that
 time, which must be the slice of the right turn.
@@ -46,7 +46,7 @@ class _SliceBounds(msgspec.Struct, frozen=True, gc=False):
 
 
 def export_chrome(trace: RunTrace, first_step: int, last_step: int) -> Export:
-    """Export steps `first_step` to `last_step` as one JSON document."""
+    """Export the trace's events numbered `first_step` to `last_step` as one JSON document."""
     turns = [turn for turn in trace.turns if first_step <= turn.step <= last_step]
     slices = _compute_slice_bounds(turns)
     faults = list(_fault_events(trace, turns[0].at_us, turns[-1].at_us)) if turns else []

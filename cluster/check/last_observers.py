@@ -1,4 +1,4 @@
-"""Finds the last operation that observes each value of a key, so that the linearizability search can forget the value.
+"""Finds the last operation that observes each value of a key, so that the linearizability search has fewer states.
 
 An *observer* of a value is a read that returned it, or a compare-and-set (CAS) that expects it. For example, if no
 later read returns 1 or 2, the search need not distinguish the two orders of concurrent writes of 1 and 2.

@@ -57,7 +57,7 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     interval_us: Micros = 100 * MS
     fanout: int = 3
-    # Maximum bytes of deltas per message. The stalest state is sent first; the rest waits for a later round.
+    # Maximum bytes of state updates per message. The stalest state is sent first; the rest waits for a later round.
     mtu_bytes: int = 8_192
     tombstone_grace_us: Micros = 60_000 * MS  # how long a deleted key's tombstone is kept
     # Increment the heartbeat in every round. Only failure detectors need it; it makes every exchange larger.
@@ -67,7 +67,7 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     # Injected bug: send the state of this many random nodes instead of the state that the receiver lacks. The larger
     # the cluster, the more of each message is redundant. 0 disables the bug.
     random_entries: int = 0
-    # Set or delete one of the node's workload keys every this many rounds. 0 disables the workload.
+    # Test load: every N rounds, the node sets or deletes one key in its own gossip state. 0 disables the load.
     key_workload_rounds: int = 0
 
     # Injected bugs, each with its consequence. All are False in a correct cluster.
@@ -127,7 +127,7 @@ class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):
     saved_peers: bool = False
 
     # Injected bugs, each with its consequence. All are False in a correct store.
-    removal_on_suspicion: bool = False  # a suspected node loses its ranges and the writes that it acknowledged
+    removal_on_suspicion: bool = False  # a suspected node is removed, and its acknowledged writes are lost
     removal_without_majority: bool = False  # a node that resumes from a pause removes all other nodes
     ack_before_fsync: bool = False  # a power failure loses acknowledged writes
     coordinator_stamps: bool = False  # a write delayed in a paused coordinator overwrites later writes

@@ -97,7 +97,7 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request to replace the active network faults. It is used instead of `SetFaultPlan` for real servers.
+    """A request to replace the active network faults between servers. Other programs use `SetFaultPlan`.
 
     Attributes:
         plan: The combined fault on each link.
@@ -157,8 +157,9 @@ ToRouter = (
 class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """The response to a request.
 
-    For the `get` command, `value` is the value that was read. For the `step` command, it is the node that received the
-    delivered message.
+    `value` depends on the command:
+    - `get`: The value that was read.
+    - `step`, which delivers one message: The node that received the message.
     """
 
     request_id: int

@@ -40,9 +40,10 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
         term: The term of that entry.
         entries: The number of entries that came from the survivor's log rather than its snapshot.
         keys: The number of keys in the recovered store.
-        torn_bytes: The size of a last write that a crash left incomplete, and that was therefore discarded.
+        torn_bytes: The size of a last write that a crash left incomplete, and that was therefore discarded. Its
+            name in JSON is `cut_bytes`.
         damage: One line for each damaged place in the log.
-        last_seen: The highest entry index found in a damaged log, or 0 if no entry above `index` was found.
+        last_seen: The highest index of an entry that was found in a damaged log but not recovered, or 0 if none was.
     """
 
     index: int

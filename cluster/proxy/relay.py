@@ -84,7 +84,7 @@ class Relay(ABC):
         return self.target_end if end is self.caller_end else self.caller_end
 
     def pump(self) -> None:
-        """Write the due data in both directions, then pause or resume reading."""
+        """Write the data whose delay has elapsed, in both directions. Then pause or resume reading."""
         self.caller_end.flush()
         self.target_end.flush()
         self.caller_end.update_reading()
@@ -128,7 +128,7 @@ class RelayEnd(asyncio.Protocol):
         self._transport.write(data)
 
     def flush(self) -> None:
-        """Write the data that is due, and set a timer for the rest."""
+        """Write the data whose delay has elapsed, and set a timer for the rest."""
         self._cancel_timer()
         if not self.is_writable:
             return

@@ -4,7 +4,7 @@ A *placeholder* is a name in braces, and the name may contain dots. For example,
 directory, and `{peer.proxy}` is the port of the proxy in front of its port named "peer". Other braces, as in JSON or in
 the regular expression `a{2,3}`, are literal, and `{{name}}` stands for the text `{name}`.
 
-The servers that come from one `[server.NAME]` table form a *group*.
+One table, such as `[server.etcd]`, can describe several servers. They form a *group*.
 
 Invariant: substituted values are never expanded again.
 """
@@ -59,7 +59,8 @@ class _Expander:
         """Compute the values of the `{each.NAME}` placeholders of the group whose first server is `first`.
 
         The file defines a template for each NAME. The template is expanded once per server of the group, and the
-        results are joined into one value.
+        results are joined into one value. For example, the template `{peer.proxy}` gives a list of proxy ports such as
+        "7001,7002,7003".
         """
         group = [server for server in self._file.servers if server.group == first.group]
         for name, template in first.each.items():

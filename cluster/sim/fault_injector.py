@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 class FaultInjector:
     """Changes the active faults of a `World`, and reports each change as a telemetry event.
 
-    An `issuer` is the source of a command, such as the user's script. `undo` reverts only that issuer's faults.
+    An `issuer` is the source of a command, such as the user's script. It is recorded because the `undo` command
+    reverts only its own issuer's faults. A `roster` describes the cluster's current nodes, roles and faults.
     """
 
     def __init__(self, world: World) -> None:
@@ -44,7 +45,7 @@ class FaultInjector:
         return fault
 
     def register_repetition(self, every: model.Repeat, roster: Roster, issuer: str) -> ActiveFault:
-        """List an `every` command among the active faults, so that `heal` can stop it.
+        """List an `every` command, which repeats another command, as an active fault, so that `heal` can stop it.
 
         The caller runs the repeated command, and calls `end` when the repetition expires.
         """

@@ -32,8 +32,8 @@ RECORD_BODY_BYTES_MAX: Final = 4 * 1024 * 1024
 # The big-endian fields of a segment header (see `SegmentHeader`), with their sizes in bytes:
 # magic 8 | version 2 | flag and length 2 | segment number 8 | first sequence 8 | salt 4 | CRC-32 4
 _SEGMENT_HEADER = struct.Struct(">8sHHQQII")
-# In "flag and length", the top bit is `has_next_segment`, and the other bits are the length in these units. Earlier
-# releases write zero there, and ignore it when reading.
+# In "flag and length", the top bit is `has_next_segment`, and the other bits are the file size divided by
+# `LENGTH_UNIT_BYTES`. Earlier releases write zero in this field, and ignore it when reading.
 LENGTH_UNIT_BYTES: Final = 64 * 1024
 _NEXT_SEGMENT_BIT: Final = 1 << 15
 # The big-endian fields of a record header (see `Record`), with their sizes in bytes:
@@ -109,8 +109,8 @@ class Record(msgspec.Struct, frozen=True):
     Attributes:
         sequence: The record's number, counted across all segments.
         synced_sequence: The number of the newest record that was already durable when this one was written.
-        commit_distance: The commit index, stored as `last_index + 1 - commit` of the log once this record is applied.
-            So 1 means that every entry is committed. 0 means unknown, and is what earlier releases write.
+        commit_distance: One more than the number of uncommitted entries in the log after this record is applied. So 1
+            means that every entry is committed. 0 means unknown, and is what earlier releases write.
         end: The offset just after the record in its segment.
     """
 

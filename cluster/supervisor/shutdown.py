@@ -1,8 +1,11 @@
-"""Shuts a lab down in order: faults, nodes and workload clients, the zygote that forked them, then the sockets.
+"""Shuts a lab down: ends its faults, stops its processes, and then closes its sockets.
+
+The nodes and workload clients stop first, and then the *zygote*, the process that forked them.
 
 Invariants:
 - Every step has a deadline. A process that does not exit when asked is killed.
-- "Clean" describes the verified result: all children reaped, none paused, and the socket file removed.
+- A shutdown is reported as clean only after verifying that all children are reaped, that none is paused, and that the
+  socket file is removed.
 """
 
 from __future__ import annotations

@@ -41,7 +41,8 @@ def validate_batch(
 ) -> frozenset[NodeId] | None:
     """Return the nodes that exist after `batch`, or None if one of its events is implausible.
 
-    `known_nodes` are the nodes that exist before the batch. Pass `is_complete=False` if earlier events were lost.
+    `known_nodes` are the nodes that exist before the batch. Pass `is_complete=False` if earlier events were lost. An
+    event may then name a node that is not in `known_nodes`.
     """
     for event in batch:
         if isinstance(event, e.LabOpened):

@@ -2,6 +2,8 @@
 
 The UI process passes a `LabSpec` to the supervisor, which responds with `StartupSucceeded` or `StartupFailed`. The
 supervisor passes a `NodeSpec` to each node, and a `WorkloadSpec` to each workload client (load generator).
+
+Where a field has `name=`, that name appears only in the serialized form. Python code uses the attribute name.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     workload: str = "lin-kv"  # "": no workload clients, which is valid only with `servers`
     python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
     log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
-    # The run's length in lab time; 0: run until the `finish` command.
+    # The run's length on the lab's clock, which the user can freeze or slow down; 0: run until the `finish` command.
     duration_us: Micros = msgspec.field(default=0, name="for_us")
     latency_us: Micros = 0
     latency_distribution: str = "constant"
@@ -91,7 +93,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     voters: int = 0  # 0: min(nodes, 5)
     # Node names, from an existing data directory.
     node_names: tuple[NodeId, ...] = msgspec.field(default=(), name="members")
-    # From an existing data directory.
+    # The cluster's first voters, from an existing data directory.
     initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
     seed: int | None = None  # None: random; 0 is a valid seed
     profile: str = "demo"  # "demo" | "lan" | "wan"

@@ -2,7 +2,7 @@
 
 - A *local instructor* is the OS user who runs the drill, attached with `drill --join`.
 - A *team instructor* joins a team drill in a browser and may be remote. A team instructor's commands are limited in
-  number and length, and may inject only commands that start or end a fault.
+  number and length, and their `inject` command may only start or end a fault.
 
 The briefing reveals the root cause, so only an instructor may receive it before the drill ends.
 """
@@ -108,7 +108,7 @@ class Instructor:
 
 
 def _is_injectable(line: str) -> bool:
-    """Return whether a command starts or ends a fault. The run or the lab validates its arguments."""
+    """Return whether a command starts or ends a fault. Its arguments are validated later, when it runs."""
     word, _, arguments = line.partition(" ")
     verb = find_leading_verb(line)
     return word.lower() in _OTHER_INJECTABLE_VERBS or (verb is not None and verb.lasts and bool(arguments))

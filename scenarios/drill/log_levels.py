@@ -1,4 +1,6 @@
-"""Assigns a level to each log line of an incident drill.
+"""Assigns a level (INFO, WARN or ERROR) to each log line of an incident drill.
+
+Each line displays one *record*: an event that one of the incident's processes wrote.
 
 Invariant: a level depends only on the record itself, which is what its process knew when it wrote the line. A duplicate
 charge is therefore INFO if the service considered it successful.
@@ -12,7 +14,8 @@ from scenarios.drill.log_lines import Level
 from scenarios.spec.sources import record_field
 from scenarios.verdict.term_evaluators import SourceRecord
 
-# History record type -> level. The type "fail" means that a request was rejected, and "info" that it got no response.
+# The levels of the records in the clients' request history, by type. The type "fail" means that a request was
+# rejected, and "info" means that it got no response.
 _HISTORY_LEVELS: dict[str, Level] = {"fail": "WARN", "info": "ERROR"}
 
 

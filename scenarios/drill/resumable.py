@@ -1,6 +1,8 @@
 """Finds the drills that are still running or can be resumed, by reading their checkpoints.
 
-A checkpoint is the saved state of an unfinished drill. `scenarios.drill.checkpoints` writes and claims these files.
+A checkpoint is a file with the saved state of an unfinished drill. `scenarios.drill.checkpoints` writes these files,
+and takes one over to resume its drill. A `folder` parameter is the directory of the checkpoints.
+Where a field has `name=`, that name is its key in the file.
 """
 
 from __future__ import annotations
@@ -74,7 +76,10 @@ def list_resumable(folder: Path | None) -> list[tuple[Path, Checkpoint]]:
 
 
 def find_expired(folder: Path | None, seed: int | None) -> Checkpoint | None:
-    """Return the newest drill of the last 24 hours whose time to resume has expired, optionally by seed."""
+    """Return the newest drill of the last 24 hours that is too old to resume, or None.
+
+    If `seed` is given, consider only the drills with that seed.
+    """
     paths = folder.glob("*.json") if folder is not None else ()
     found = [
         drill

@@ -1,8 +1,10 @@
 """Loads the workload module and the oracle of a pack, and reports errors in them with their file and line.
 
-A pack holds incidents outside the installation. The workload module (named `workload.py` or `play.py`) generates a
-run's input, and is required only if the incident spec passes that input to a process as `$workload`. The oracle
-(`oracle.py`) finds the violations in a finished run's records, with a function that is named either `check` or `judge`.
+A pack is a directory of user-written incidents, which do not ship with faultline. An incident has these modules:
+
+- The workload module (`workload.py` or `play.py`) generates a run's input. It is required only if the incident spec
+  passes that input to a process as `$workload`.
+- The oracle (`oracle.py`) finds the violations in a finished run's records. Its function is named `check` or `judge`.
 """
 
 from __future__ import annotations

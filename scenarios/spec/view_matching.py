@@ -1,8 +1,11 @@
 """Decides which of a run's records a dashboard column uses, and what text they produce.
 
-A *selector* picks records by their source and by field values (`where`). A column such as "charges" is its own
-selector: it counts the `ledger/payd:charged` records. A column such as "state" has several *stages* instead, each of
-which is a selector with a text to show: one record makes the cell read "waiting", and a later one "holds the lock".
+A *selector* picks records by their source and by field values (`where`). There are two kinds of column:
+
+- A simple column acts as a single selector. For example, "charges" counts the records of the source
+  `ledger/payd:charged`, which are those of kind `charged` in the file `ledger/payd.jsonl`.
+- A column with *stages* has several selectors, each with a text to show. For example, in the column "state", one
+  record makes the table cell read "waiting", and a later record changes it to "holds the lock".
 
 A `file` parameter is the path of a record file within the run directory, such as `ledger/payd.jsonl`.
 """

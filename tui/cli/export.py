@@ -110,7 +110,7 @@ def _event_to_dict(event: Event) -> dict[str, object]:
 
 
 def _struct_to_dict(record: msgspec.Struct) -> dict[str, object]:
-    """Return a record's fields under their stored names, which do not change when a field is renamed."""
+    """Return a record's fields under their serialized names, which stay the same if a Python attribute is renamed."""
     values = map(_to_json_value, msgspec.structs.astuple(record))
     return dict(zip(record.__struct_encode_fields__, values, strict=True))
 

@@ -38,7 +38,8 @@ from tui.metrics.series import SampleSource, SeriesStore
 ADDRESS: Final = "127.0.0.1"
 CONNECTIONS_MAX: Final = 8
 CONNECTION_S_MAX: Final = 5.0
-# The source is also sampled between scrapes, so that the counts made just before a process restarts are not lost.
+# The source is also sampled between scrapes. Otherwise, a monitored process that restarts would lose its counter
+# increments since the last scrape.
 SAMPLE_INTERVAL_S: Final = 0.25
 _SOURCES_MAX: Final = 16  # the most sources to keep: the current one, and replaced ones that await a final sample
 _CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"

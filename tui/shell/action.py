@@ -59,7 +59,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verb(self) -> str:
-        """The internal name of the command, such as "cut" for `partition`, or "" if the action sends no command."""
+        """The command's internal name, or "" without a command. For example, `partition` is named "cut" internally."""
         verb = find_leading_verb(self.command)
         return verb.verb if verb is not None else ""
 

@@ -1,8 +1,8 @@
 """Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
 Each node reports its *turns*: how it handled one input, such as a message. For example, n1 reports that it sent a vote
-request, and n2 reports that it received one. The merger gives each turn a step number, recognizes that both concern the
-same message, and gives that message an id. Lab events, such as faults, become steps too.
+request, and n2 reports that it received one. The merger recognizes that the two reports describe the same message, and
+gives that message an id. Each turn becomes a numbered *step* of the trace, and so do lab events such as faults.
 
 The input is sorted by the host's clock. All nodes share that clock, so a message is always received after it is sent.
 """
@@ -157,7 +157,7 @@ class TraceMerger:
             self._stale.add(node)
 
     def _merge_turn_report(self, node: NodeId, report: TurnReport) -> None:
-        """Write a turn and, if earlier turns are missing, the node's whole state as soon as a report includes it."""
+        """Write a turn. After a gap in the node's trace, also write the first full state that the node reports."""
         if report.input == TRACE_STARTED and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
@@ -183,7 +183,7 @@ class TraceMerger:
         return MembershipChanged(known.index, known.term, known.membership, known.is_committed)
 
     def _write_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Write the record of a turn at a new step, matching a received message to its sending."""
+        """Write the record of a turn at a new step. If its input is a message, find the matching sent message."""
         step, now = self.clock.add_step(report.at_us)
         reported_input = report.input
         number = 0

@@ -50,13 +50,13 @@ def _receives_operation(turn: Turn, pattern: Pattern) -> bool:
 
 
 def _changes_field(turn: Turn, pattern: Pattern) -> bool:
-    """Check whether the state field that the pattern names changed, and to the pattern's value if it has one."""
+    """Check whether a state field changed: `role` matches any change of role, `role leader` only one to leader."""
     changed = turn.change(pattern.event)
     return changed is not None and pattern.argument in ("", str(changed.after))
 
 
 def _commits(turn: Turn, pattern: Pattern) -> bool:
-    """Check whether the commit index changed and, if the pattern names an entry, newly covers that entry."""
+    """Check whether the commit index changed. `commit 21` matches only the change that commits entry 21."""
     changed = turn.change("commit")
     if changed is None:
         return False
@@ -95,7 +95,8 @@ RAFT_EVENTS: Final = (
         "cas", "a node receives a compare-and-swap", _receives_operation, argument=ArgumentType.KEY, is_input=True
     ),
 )
-# Each `alias` is etcd's name for the message. `awaited_by` is the role in which the receiver is waiting for it.
+# Each `alias` is etcd's name for the message. `awaited_by` is the role that waits for the message: a vote that
+# reaches a node that is no longer a candidate is late.
 RAFT_MESSAGES: Final = (
     MessageKind(REQUEST_VOTE, alias="MsgVote"),
     MessageKind(VOTE_RESPONSE, alias="MsgVoteResp", is_response=True, awaited_by="candidate"),

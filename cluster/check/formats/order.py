@@ -1,7 +1,7 @@
 """Puts the entries of a history file into real-time order, which the linearizability checker requires.
 
-The sort field is `index` if any entry has one, and otherwise the time. If some entries lack the sort field, the order
-in the file is kept, and the history is rejected if the other entries contradict that order.
+The sort field is `index` if any entry has one, and otherwise the time. If some entries lack the sort field, the history
+cannot be sorted. It is then accepted only if the entries that do have the field are already in order.
 """
 
 from __future__ import annotations

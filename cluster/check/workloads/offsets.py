@@ -4,7 +4,8 @@ Offsets need not be consecutive. A jump in offsets counts as a skip only if the 
 offsets in between. The anomalies are:
 - `inconsistent-offsets`: two messages have the same offset.
 - `duplicate`: a message appears at more offsets than the number of times it was sent.
-- `never-sent`, `aborted-read`: a poll returns a message before any client sent it, or although every send failed.
+- `never-sent`: a poll returns a message before any client sent it.
+- `aborted-read`: a poll returns a message although every attempt to send it failed.
 - `lost-write`: no poll returns an acknowledged message, although one returns a higher offset.
 - `nonmonotonic-poll`: a client's poll starts at or before the last offset that the client has already polled.
 - `poll-skip`: a client's poll skips a known message after the last offset that the client has already polled.
@@ -180,7 +181,7 @@ def _find_highest_offsets(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
 
 
 def _check_committed_offsets(operations: Sequence[Operation], log: AnomalyLog) -> None:
-    """Report the anomaly `uncommitted-offset`. Offset 0 is always allowed: it is equivalent to omitting the key."""
+    """Report the anomaly `uncommitted-offset`. Listing offset 0 for a log is always allowed, like omitting that log."""
     rising: dict[str, list[tuple[int, Operation]]] = {}  # the commits that raised each key's highest offset
     for operation in operations:
         if operation.f == "commit_offsets" and operation.outcome != "fail":

@@ -148,7 +148,7 @@ class FailureDetector:
         return peer is None or not peer.convicted[self._decider]
 
     def assessments(self, now: Micros) -> tuple[NodeAssessment, ...]:
-        """Return the current assessment of every monitored node, in the order in which they were added."""
+        """Return each subject's suspicion level, verdict and time until conviction, in the order they were added."""
         self._start_monitoring_once(now)
         suspended = max(0, self._suspended_until_us - now)
         assessments: list[NodeAssessment] = []
@@ -197,7 +197,7 @@ class FailureDetector:
         )
 
     def inspect_all(self, now: Micros) -> tuple[SubjectSnapshot, ...]:
-        """Return a snapshot of every monitored node, in the order in which they were added."""
+        """Return the result of `inspect` for every monitored node, in the order in which they were added."""
         snapshots = [self.inspect(name, now) for name in self._subjects]
         return tuple([snapshot for snapshot in snapshots if snapshot is not None])
 

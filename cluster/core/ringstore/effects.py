@@ -87,11 +87,11 @@ class Persist(msgspec.Struct, frozen=True):
     """An atomic disk write.
 
     Attributes:
-        rows: Cells to merge, by key.
+        rows: The data to merge into the stored rows, as (key, cells by column). A cell is a value with its timestamp.
         hints: Hints to store, with their numbers.
         deleted_hints: The numbers of hints to delete.
         purged_tombstones: Tombstones to remove unless they were overwritten, as (key, column, timestamp).
-        removed: Removals that this node decided, as (node, epoch).
+        removed: The nodes that this node decided to remove from the ring, as (node, epoch). See `RangesStreamed`.
         wipe: Delete all rows and hints first.
         ring: Updated ring entries, which may include this node's own.
     """

@@ -21,7 +21,7 @@ ROUTER: Final = "router"
 
 
 class UserNodeLauncher(ProcessLauncher):
-    """Registers the router and the user's nodes with the supervisor, and builds the launch for each start."""
+    """Registers the router and the user's nodes with the supervisor, and specifies how to start each process."""
 
     def _register_processes(self) -> None:
         for node in self.nodes:

@@ -1,6 +1,7 @@
 """Computes when the lines of a lab script are due, and how long a run of the script lasts by default.
 
-`expect` checks a condition during a time limit. `every` repeats another command, until its `for` limit if it has one.
+Two script commands take time. `expect` watches a condition for up to a time limit. `every` repeats another command,
+either indefinitely or for the duration in its `for` clause.
 """
 
 from __future__ import annotations

@@ -24,7 +24,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case modifies the settings that cause the incident. With base="canonical", it modifies those that fix it.
 METAMORPHIC = (
     MetamorphicCase(
         name="half the refill rate",

@@ -35,7 +35,7 @@ OutgoingMessages = list[tuple[NodeId, GossipMessage]]  # (receiver, message)
 
 
 class GossipConfig(msgspec.Struct, frozen=True):
-    """Gossip settings. `boost_duration_us` is how long the fanout stays raised after a map change; 0 means never."""
+    """Gossip settings. `boost_duration_us` is how long the fanout stays raised after a map change (0: no boost)."""
 
     policy: GossipPolicy
     boost_duration_us: Micros = 0

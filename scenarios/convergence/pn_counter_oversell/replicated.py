@@ -60,7 +60,7 @@ class Replica(Generic[CounterT]):
         return {"merge": self.merge_peer_state}
 
     async def sync_forever(self) -> None:
-        """Sync with the peer periodically. A failed attempt is only traced."""
+        """Sync with the peer periodically. A failed attempt is recorded in the trace and otherwise ignored."""
         while True:
             try:
                 await self._sync_once()

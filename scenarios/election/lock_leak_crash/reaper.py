@@ -6,7 +6,7 @@ A hold is a worker's reservation of one unit of stock (see `holds.py`). A lease 
 worker keeps renewing to show that its process is running.
 
 Invariants:
-- A hold is released only after its owner's lease has expired in Redis, and only if the key still has that owner.
+- A hold is released only after its owner's lease has expired in Redis, and only if its owner has not changed.
 - A worker acquires its lease before it takes any hold.
 """
 
@@ -23,8 +23,8 @@ RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 class Reaper:
     """Renews this worker's lease and releases the holds of workers whose lease has expired.
 
-    `worker_id` identifies this worker process by name and PID (`w1/4711`), and is the prefix of its owner tokens.
-    `lease_ms` is the TTL of its lease.
+    `worker_id` identifies this worker process by name and PID (`w1/4711`), and is stored in each hold as part of the
+    owner's name. `lease_ms` is the TTL of the worker's lease.
     """
 
     def __init__(self, worker_id: str, holds: Holds, inventory: RpcClient, lease_ms: float) -> None:

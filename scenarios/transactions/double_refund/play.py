@@ -22,7 +22,7 @@ CRASH_COUNT = 3  # times that the service crashes between committing a refund an
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return the refunds of each saga, goods before shipping, with the orders shuffled."""
+    """Return two refunds per order, for the goods and then for the shipping. The orders are shuffled."""
     orders = [f"order-{1_001 + number}" for number in range(ORDER_COUNT)]
     rng.shuffle(orders)
     return [
@@ -32,7 +32,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case modifies the settings that cause the incident. With base="canonical", it modifies those that fix it.
 METAMORPHIC = (
     MetamorphicCase(
         name="results stored in memory",

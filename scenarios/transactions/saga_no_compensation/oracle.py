@@ -4,7 +4,8 @@ Part of the saga-no-compensation incident, in which a travel booking fails at th
 refunded.
 
 A booking is a paid flight followed by a hotel room. If the hotel rejects the booking, the compensator (the process
-`comp`) must refund the payment and cancel the ticket. The process `coord` is the saga orchestrator.
+`comp`) must refund the payment and cancel the ticket. The process `coord` is the saga orchestrator. A ledger is a
+service's own record of what it did, such as its charges and refunds.
 
 Violations:
 - A customer whom the hotel rejected has no room but is still charged.
@@ -15,7 +16,7 @@ Violations:
 - A room number exceeds the hotel's capacity.
 - A ledger has a booking that is not in the workload.
 
-Coverage (required for a conclusive run):
+Coverage (a run is conclusive only if it exercised the failure by meeting these conditions):
 - Every booking was requested.
 - The hotel rejected exactly the bookings beyond its capacity.
 - All rejections occurred while the compensator was down.

@@ -1,7 +1,7 @@
 """Exports the debugger's sequence diagram as SVG.
 
-Every span has an explicit position and length, so that columns align in any font. The document has an explicit size,
-because a browser would otherwise shrink a long diagram to fit the window.
+Every piece of text has an explicit position and length, so that columns align in any font. The document has an explicit
+size, because a browser would otherwise shrink a long diagram to fit the window.
 """
 
 from __future__ import annotations

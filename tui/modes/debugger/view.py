@@ -60,8 +60,8 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
         current_name: Name of the current branch.
         command: The command whose output is shown, or "".
         output_lines: The output lines of `command`.
-        reasons: If the output is a list of events, as for `why`, one item per event. The user can jump to each item's
-            step. Otherwise empty.
+        reasons: The events that the output lists, if any, such as the causes that the `why` command found. The user can
+            jump to the step of each one.
         running_command: The text of the command that is running, or "".
     """
 

@@ -1,4 +1,6 @@
-"""The debrief's ROOT CAUSE pane: the cause, the trainee's detail and pins, the lesson and the action items.
+"""The ROOT CAUSE pane of the debrief, the review that follows an on-call drill.
+
+It shows the cause, the trainee's answer to the detail question, their pins, the lesson and the action items.
 
 The *detail question* asks for a fact that only the logs show, such as the affected order.
 A *pin* is a log line that the trainee has attached as evidence.

@@ -3,8 +3,8 @@
 The incident spec defines a table of values that the run's processes report (see `scenarios.spec.view`). Here, each row
 of that table is a server. The value in the first column is the server's *activity*: what it last reported to be doing.
 
-A server's *label* consists of a glyph for its process state, its name and its activity. The ring diagram and the
-displayed table use the same labels.
+A server's *label* consists of a glyph for its process state, its name and its activity. The ring diagram (`ring.py`)
+and the table on screen use the same labels.
 """
 
 from __future__ import annotations

@@ -12,7 +12,11 @@ from tui.widgets.drawing.spans import clip, width_of
 
 
 def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Row]:
-    """Render the status row: ` target w1, broken run   setting fencing   last pause w1`."""
+    """Render the status row, such as `target w1, broken run   setting fencing   last pause w1`.
+
+    In this example, the keys act on the process w1 in the run without the fix, and on the setting `fencing`. The user's
+    last action was `pause w1`.
+    """
     state = ui.mode_state(IncidentState)
     spans: list[Span] = [(" ", "")]
     if ui.screen == "run":

@@ -1,6 +1,7 @@
 """Failure detector values from node reports, cached per report and shared between the lab panes.
 
-φ (phi) is a node's suspicion level for a peer (the subject). To convict a peer is to mark it down.
+φ (phi) is a node's suspicion level for a peer (the subject). To convict a peer is to mark it down. Values of φ are
+integers in tenths: 85 means φ = 8.5.
 """
 
 from __future__ import annotations

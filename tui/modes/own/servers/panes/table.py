@@ -16,7 +16,9 @@ from tui.widgets.drawing.spans import fit, window_around
 
 _STATE_WIDTH = 14
 _ADDRESS_WIDTH = 15
-_FIXED_WIDTH = 7 + _STATE_WIDTH + _ADDRESS_WIDTH  # with the cursor, mark, side and glyph, but without the name
+# The width of a row without the server's name and `_COLUMNS`. The 7 characters hold the cursor, the selection mark,
+# the letter of the server's side in a partition, and the state glyph.
+_FIXED_WIDTH = 7 + _STATE_WIDTH + _ADDRESS_WIDTH
 _COLUMNS = (
     Column("id", 4, 0, lambda node, traffic: (traffic.node, "dim")),
     *(column for column in COLUMNS if column.heading in ("pid", "cpu", "mem", "restarts", "pending")),
