@@ -6,6 +6,8 @@ because of a partition. A claim describes the run just after the numbered step i
 
 Fields named `reason`, `command`, `evidence` or `observation` hold text for display, which is never parsed.
 
+Where a field has a `name=`, that name is its key in the JSON output.
+
 Invariant: a claim states only what the run's trace shows. Missing data is reported as `TraceIncomplete`.
 """
 
@@ -113,7 +115,7 @@ class ClientInput(Input, frozen=True):
 
 
 class PeersInput(Input, frozen=True):
-    """The announcement of new nodes."""
+    """A notification that the peers in `nodes` were discovered."""
 
     nodes: tuple[NodeId, ...]
 
@@ -142,7 +144,7 @@ class Claim(Tagged, frozen=True):
 
     @property
     def subject_node(self) -> NodeId:
-        """The node that a search by node matches for this claim, such as the suspected node of a suspicion, or ""."""
+        """The node that the claim is about, or "". For "n1 suspects n3" it is n3. Claims can be filtered by it."""
         return ""
 
 

@@ -22,7 +22,7 @@ from cluster.check.incremental_checker import IncrementalChecker
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
 from cluster.telemetry.history_line import HistoryLine
 
-# The most violations, and the most keys with an unknown result, that a `LiveChecker` remembers.
+# A `LiveChecker` remembers at most this many violations. The same limit applies to keys with an unknown result.
 VIOLATIONS_MAX = 16
 
 
@@ -67,12 +67,12 @@ class LiveChecker:
 
     @property
     def steps(self) -> int:
-        """The search steps spent on the keys that are still tracked."""
+        """The number of steps spent searching for linearizations, summed over the keys that are still tracked."""
         return sum(key.step_counter.steps for key in self._keys.values())
 
     @property
     def buffered_count(self) -> int:
-        """The number of buffered records."""
+        """The number of records that cannot be checked yet, for example because an earlier read is still pending."""
         return sum(len(key.buffered) for key in self._keys.values())
 
     @property
@@ -81,7 +81,7 @@ class LiveChecker:
         return len(self._keys)
 
     def feed(self, record: HistoryLine) -> Violation | None:
-        """Process one record and return the violation that it reveals, if any. A key is violated at most once."""
+        """Process one record and return the violation that it reveals, if any. A key has at most one violation."""
         key_checker = self._keys.get(record.key)
         if key_checker is None:
             if record.kind != "invoke":

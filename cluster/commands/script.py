@@ -2,8 +2,9 @@
 
 Times count from the moment when all nodes are up and a leader is known.
 
-An `every` line repeats a command at an interval. It may omit its start time, which then defaults to 0. The line parses
-to a single `Repeat` command, which a lab (a live cluster) repeats by itself. Other callers use `unrolled` to expand it.
+A line such as `every 1s crash any 200ms` repeats a command. It starts at time 0 unless it begins with `at TIME`. The
+line parses to a single `Repeat` command, which a lab (a live cluster) repeats by itself. Other callers expand the
+`Repeat` with `unrolled`.
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
@@ -177,7 +178,7 @@ def _nodes_added(command: BaseCommand) -> tuple[NodeId, ...]:
 
 
 def _without_comment(line: str) -> str:
-    """Strip a comment, which starts with `#` at the line start or after a space. `heal #3` is not a comment."""
+    """Strip a comment, which starts with `#` at the line start or after a space. Keep a fault ID, as in `heal #3`."""
     comment = _COMMENT.search(normalize_characters(line))
     return line[: comment.start()] if comment is not None else line
 

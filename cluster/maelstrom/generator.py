@@ -1,9 +1,9 @@
 """Schedules a workload's operations: `Generator` during the run, and `FinalReads` at its end.
 
 The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to. In
-one *round*, a client of each node performs them once. Rounds repeat until the nodes converge or a *deadline* passes.
+one *round*, every node is read once. Rounds repeat until the nodes converge or a deadline passes.
 
-The owner of either class calls `advance` when the lab's clock reaches `next_due_us`.
+Neither class sets a timer. The caller must call `advance` when `clock` reaches `next_due_us`.
 """
 
 from __future__ import annotations

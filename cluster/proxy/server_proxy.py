@@ -235,7 +235,10 @@ class ServerProxy:
             reset_on_close(accepted)
 
     async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | NonNodeOwner:
-        """Identify the caller of a connection, in a thread. Repeat the lookup if it may have missed a new server."""
+        """Identify the caller of a connection, in a thread.
+
+        If no server matches, but a server started or exited during the lookup, try again.
+        """
         while True:
             groups = self._groups
             try:
@@ -246,7 +249,7 @@ class ServerProxy:
                 return owner
 
     async def _identify_again(self, connection: ServerConnection) -> None:
-        """Look up the caller of a client's connection again, in case it is a server that has just started."""
+        """Check again whether a caller that was classified as a client is really a server that has just started."""
         if connection not in self._connections:
             return
         source, route = self._connections[connection]

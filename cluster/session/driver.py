@@ -1,4 +1,4 @@
-"""Drives a live lab without a user: follows its events, waits for conditions, and derives the run's verdict.
+"""Drives a lab (a live local cluster) unattended: follows its events, waits for conditions, and derives a verdict.
 
 A run ends with the *final check*: all faults are healed, and the lab verifies that no acknowledged write was lost.
 """
@@ -26,8 +26,8 @@ class LabDriver:
     """Follows the events of a lab's session, and lets callers wait for a state of the lab.
 
     `receive_events` must run in another task while any method waits. The methods for startup, the final check and the
-    verdict apply only to a lab of faultline's built-in nodes. `steps` are the lines of the lab's script, whose results
-    are tracked for the verdict.
+    verdict apply only to a lab of faultline's built-in nodes. `steps` are the timed commands of the lab's script.
+    Their results count towards the verdict.
 
     Attributes:
         reporter: Receives every event, and keeps the lab's current state.

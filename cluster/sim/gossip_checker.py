@@ -1,6 +1,6 @@
 """Checks the gossip and failure detector invariants of a simulated run, with one monitor (checker) per invariant.
 
-The checks always run, whether or not a `RunListener` observes the run. Unless they find a violation, they have no
+The checks always run, even if nothing is recording or displaying the run. Unless they find a violation, they have no
 effect on the simulation.
 """
 
@@ -32,7 +32,7 @@ class GossipChecker:
 
     @property
     def is_converged(self) -> bool:
-        """False from `begin_convergence_check` until every node has received the state of all the others."""
+        """Whether every node has received the state of all the others. True before `begin_convergence_check`."""
         return self._convergence.is_converged
 
     def exercised(self) -> dict[str, int]:

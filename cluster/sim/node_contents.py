@@ -1,6 +1,7 @@
-"""Text for the debugger's `show NODE log`, `progress` and `store`, read directly from a simulated host.
+"""Produces the output of the debugger commands `show NODE log`, `show NODE progress` and `show NODE store`.
 
-The host belongs to a separate replay up to the current step, so inspecting it cannot affect the debugged run.
+The data is read from a `Host`, which is one simulated node. The debugger obtains the host by replaying the simulation
+separately up to the current step, so inspecting it cannot affect the debugged run.
 """
 
 from __future__ import annotations

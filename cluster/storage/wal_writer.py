@@ -86,7 +86,7 @@ class WalWriter:
         return self._encode_record(self.origin)
 
     def mark_synced(self) -> None:
-        """Note that all records encoded so far are durable. The headers of later records store this position."""
+        """Mark all records encoded so far as durable. Later records store the last durable sequence number."""
         self._synced = self.sequence
 
     def rewind(self, sequence: int, origin: Origin) -> None:
@@ -107,7 +107,7 @@ class WalWriter:
         self.origin = Origin(index, term, hard)
 
     def _encode_record(self, body: Body, commit_distance: int = 0) -> bytes:
-        """Encode the next record. `wal.Record` defines `commit_distance`."""
+        """Encode the next record. `commit_distance` is `last log index + 1 - commit index`, or 0 if that is unknown."""
         data = _encode(body)
         assert len(data) <= RECORD_BODY_BYTES_MAX, f"a record of {len(data)} bytes could not be read back"
         self.sequence += 1

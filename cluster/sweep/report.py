@@ -1,4 +1,4 @@
-"""Builds the JSON report of a sweep, which `faultline sim --json` prints."""
+"""Builds the report that `faultline sim --json` prints for a *sweep*: one simulation for each of many seeds."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ REJECTED_LINES_MAX = 20
 
 
 def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, object]:
-    """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
+    """Build the JSON report of a sweep. `repros` maps each failing seed to the file that reproduces its failure."""
     counters = totals.counters
     wall_s = max(totals.wall_s, 1e-9)
     omitted = {
@@ -67,7 +67,7 @@ def _violation_report(failure: Failure, repros: dict[int, str]) -> dict[str, obj
 
 
 def _sampled_conditions(setup: Setup) -> dict[str, object]:
-    """Return the conditions that the seed sampled for its network, disks, clients and faults."""
+    """Return the network, disk, client and fault parameters that were chosen at random from the run's seed."""
     sampled = sample_environment(setup)
     policy = build_policy(setup, sampled)
     raft = policy.raft

@@ -1,6 +1,10 @@
 """Updates the `ClusterView` for a freeze of the whole lab, and converts machine time to lab time.
 
-Machine time is the host's monotonic clock. Lab time stops during a freeze, and runs slower in slow motion.
+A lab is a local cluster, and the `ClusterView` is its state as the dashboard shows it. A *freeze* stops all nodes so
+that the user can inspect them. Unlike a `pause` of one node, it is not a fault.
+
+Machine time is the host's monotonic clock. Lab time stops during a freeze, and runs slower if the user slows the lab
+down (*slow motion*).
 
 Invariants:
 - A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
@@ -28,7 +32,10 @@ def displayed_process_state(view: ClusterView, node_before: NodeView, event: e.P
 
 
 def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
-    """Apply the start or end of a pause fault during a freeze, when no process event reports it."""
+    """Update the displayed state of `targets` after a pause fault starts or ends during a freeze.
+
+    The processes are already stopped, so no `ProcessChanged` event reports the change.
+    """
     if not view.frozen:
         return view
     nodes = dict(view.nodes)

@@ -1,7 +1,8 @@
 """Classifies a failure detector's suspicion as correct or a false positive, and measures its detection latency.
 
-A suspicion is compared only with the supervisor's ground truth: process states and blocked links. Suspecting a peer
-that cannot reach the observer is correct, even if that peer is otherwise healthy.
+When n1 suspects n3, n1 is the *observer* and n3 is the *subject*. The suspicion is compared only with the ground truth:
+the process states and blocked links known to the supervisor, which runs the nodes and injects the faults. Suspecting a
+subject that cannot reach the observer is correct, even if the subject is otherwise healthy.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOu
 
 
 def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> ClassifiedSuspicion:
-    """Compare the start of a suspicion with the ground truth in `view`. The end of a suspicion is always `CLEARED`."""
+    """Check a new suspicion against the truth in `view`. If `event` ends a suspicion, the outcome is `CLEARED`."""
     detection_us = 0
     if not event.is_suspected:
         outcome = SuspicionOutcome.CLEARED
@@ -43,7 +44,7 @@ def _failing_since(view: ClusterView, subject: NodeId, observer: NodeId) -> Micr
 
 
 def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micros:
-    """Return the elapsed lab time, so that freezes and slow motion do not count as detection latency."""
+    """Return the elapsed time on the cluster's clock, so that freezing or slowing the cluster adds no latency."""
     return max(0, lab_us(view, at_us) - lab_us(view, since_us))
 
 

@@ -3,8 +3,8 @@
 A pack holds incidents outside the installation. Loading one runs its Python code, so the user must allow it.
 
 Invariants:
-- Only the command line and the user's configuration add to the registry. Run directories, drill results and
-  checkpoints store a slug and never a path, so they cannot cause a pack to be loaded.
+- Only the command line and the user's configuration add to the registry. Saved files, such as run records, drill
+  results and checkpoints, refer to an incident by name and never by path. Opening one therefore cannot add a pack.
 - The current directory is never searched.
 """
 

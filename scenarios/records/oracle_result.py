@@ -1,4 +1,4 @@
-"""`OracleResult`, which an incident's oracle returns after checking a run's records."""
+"""`OracleResult`, which an incident's oracle (its checker) returns after reading the logs of a run."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ class OracleResult(msgspec.Struct, frozen=True):
         coverage: Conditions that show that the run exercised the failure. If one is unmet, even a run with violations
             is inconclusive.
         metrics: Numbers for the run's report.
-        fixed: Conditions that show that the fix took effect, such as "a stale write was rejected".
+        fixed: Conditions that show that the fix took effect, such as "a stale write was rejected". Its key in JSON
+            is `cured`.
         finished: Conditions that show that all work completed.
     """
 

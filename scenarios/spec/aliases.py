@@ -102,7 +102,10 @@ def internal_value(path: str, value: str) -> str:
 
 
 def documented_value(value: str) -> str:
-    """Return the documented name of an internal value. For example, `fault:cut` becomes `fault:partition`."""
+    """Return the documented name of an internal value, such as `partition` for `cut`.
+
+    A prefix that ends in a colon is kept: `fault:cut` becomes `fault:partition`.
+    """
     prefix, separator, word = value.rpartition(":")
     return prefix + separator + _DOCUMENTED_VALUES.get(word, word)
 

@@ -1,7 +1,8 @@
 """Tracks the *vulnerable window* of an incident run: the period in which a fault causes violations.
 
-For example, pausing worker w1 causes a duplicate charge only while w1 holds the lock. The incident spec names the
-records that open and close the window, which can open many times in one run.
+For example, pausing worker w1 causes a duplicate charge only while w1 holds the lock. The run's processes log
+*records*, and the incident's spec (its TOML file) says which kinds of record open and close the window. The window can
+open many times in one run.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class OpenPeriod(NamedTuple):
 
 
 def update_window_times(run: RunView, batch: RecordLines) -> RunView:
-    """Return the snapshot with the times at which the batch's records open or close the window."""
+    """Return a copy of `run` that also has the times at which the new records in `batch` open or close the window."""
     window = run.description.window if run.description is not None else None
     if window is None:
         return run

@@ -5,6 +5,8 @@ For example, in `faultline run stale-lock-holder --scale 2 --backend redis=URL`:
 - 2 is the *time scale*, which multiplies all of the incident's durations.
 - `redis` is a *backend*, a server that the incident uses.
 
+An incident has two *variants*: the broken one reproduces the failure, and the fixed one should not.
+
 A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS (the run proved nothing) 3, ERROR 4.
 """
 
@@ -88,7 +90,7 @@ _RUN_OPTIONS = (
 
 
 class VariantChoice(click.Choice[str]):
-    """`broken` or `fixed`. Converts `fixed` to the stored name `canonical`, which is accepted too."""
+    """A variant: `broken` or `fixed`. Converts `fixed` to its internal name `canonical`, which users may also type."""
 
     def __init__(self) -> None:
         super().__init__(["broken", "fixed"], case_sensitive=False)

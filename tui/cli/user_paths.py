@@ -20,7 +20,10 @@ def drills_home() -> Path | None:
 
 
 def effects_home() -> Path | None:
-    """Return the directory of the mitigation effects saved by `matrix --save`, or None without a state directory."""
+    """Return the directory for the results of `faultline matrix --save`, or None without a state directory.
+
+    That command measures the effect of each mitigation of an incident.
+    """
     home = state_home()
     return home / "effects" if home is not None else None
 
@@ -36,7 +39,7 @@ def config_file() -> Path | None:
 
 
 def pack_directories() -> list[Path]:
-    """Return the directories of incident packs that `FAULTLINE_PACKS` or the configuration file names."""
+    """Return the directories of user-supplied incidents (*packs*), from `$FAULTLINE_PACKS` or the configuration."""
     from tui.shell.config import load_config
 
     text = load_config({}, os.environ, config_file(), None, ["packs"]).of("packs")

@@ -85,7 +85,7 @@ class Controller:
         self.prompts: dict[str, PromptHandler] = {}
 
     def run_action(self, action: Action, key: str = "") -> None:
-        """Run one of the mode's own actions. `key` is "" if the action came from a click, the palette or the help."""
+        """Run one of the mode's own actions. `key` is the key that was pressed, or "" for a click or a menu choice."""
         raise NotImplementedError(action.name)
 
     # ---- called while the mode is current ---------------------------------------------------------------------------
@@ -171,7 +171,7 @@ class Controller:
         return QuitNotice()
 
     def resync(self) -> None:
-        """Refresh any state that is derived from events, after some were missed during a suspension."""
+        """Refresh any state that is derived from events. Called if the dashboard missed events while suspended."""
 
     async def close(self) -> None:
         """Stop all background work. Called after the screen has closed."""

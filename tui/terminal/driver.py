@@ -103,7 +103,7 @@ class TerminalOutputDriver(LinuxDriver):
         super()._sigtstp_application(*signalled)
 
     def _sigcont_application(self, *signalled: object) -> None:
-        """Handle SIGCONT by re-entering application mode, but only if that is safe."""
+        """Re-enter application mode on SIGCONT, without starting a duplicate input thread or one that never stops."""
         # Textual would re-enter it on every SIGCONT. After SIGSTOP, the driver is still in application mode, and
         # entering it again would start a second input thread. If the terminal is closed or the app is exiting, the new
         # input thread would never stop.

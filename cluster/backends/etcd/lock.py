@@ -16,7 +16,7 @@ from cluster.core.errors import OutcomeUnknown
 
 
 class KvLock:
-    """Named locks on a `Kv`. `prefix` separates runs that share a server.
+    """Named locks in the etcd-style store `kv`. Keys start with `prefix`, so that several runs can share a server.
 
     An owner may hold only one lock at a time, because leases are tracked by owner. `extend` and `release` therefore
     ignore `name`.
@@ -33,8 +33,10 @@ class KvLock:
         """Try once to acquire the lock. Return its fencing token, or None if it was not acquired.
 
         An attempt reads the key, grants a lease and then creates the key. Raise `Refused` if the store rejects the read
-        or the grant. Return None if the lock is taken, if the outcome of the grant is unknown, or if the creation of
-        the key is rejected or has an unknown outcome.
+        or the grant. Return None in these cases:
+        - Another holder has the lock.
+        - The outcome of the grant is unknown.
+        - The creation of the key is rejected or has an unknown outcome.
         """
         if await self.holder(name) is not None:
             return None  # this read is cheap; granting and revoking an unused lease costs two writes

@@ -1,7 +1,9 @@
 """Describes how a node obtained a Raft log entry and, if it was the leader, how the entry reached each follower.
 
-This is a part of the answer to `why commit INDEX`. Each `Claim` is one line, such as "n2 accepts entry 21 in m906 and
-syncs it at step 880". A `Turn` is one node's handling of one input.
+This is a part of the answer to the debugger's `why commit INDEX`. Each `Claim` is one line, such as "n2 accepts entry
+21 in m906 and syncs it at step 880", where m906 is a message. A `Turn` is one node's handling of one input.
+
+The `RunTrace` lists a run's events as numbered steps. The description ignores the steps after `until_step`.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from cluster.telemetry.turns import Turn
 
 
 def describe_replication(trace: RunTrace, index: int, entry: HeldEntry, until_step: int) -> Iterator[Claim]:
-    """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages.
+    """Describe how a node got the entry at `index`, and whether each follower then received it from that node.
 
     `entry` identifies the node, and the turn in which the node appended the entry at `index`.
     """
@@ -67,7 +69,7 @@ def _is_newly_appended(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
 def _messages_with_entry(
     trace: RunTrace, index: int, entry: HeldEntry, until_step: int
 ) -> dict[NodeId, list[TracedMessage]]:
-    """Map each follower to the messages in which the node that holds `entry` sent it."""
+    """Return the AppendEntries messages that carry the entry from the node `entry.append_turn.node`, by follower."""
     found: dict[NodeId, list[TracedMessage]] = {}
     for turn in trace.turns_of(entry.append_turn.node, until_step):
         for sent in turn.sent if turn.step >= entry.append_turn.step else ():
@@ -85,7 +87,7 @@ def _messages_with_entry(
 def _describe_deliveries(
     trace: RunTrace, follower: NodeId, index: int, term: int, deliveries: list[TracedMessage], until_step: int
 ) -> Iterator[Claim]:
-    """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
+    """Report which of `deliveries` gave the follower the entry. If none did, report what happened to them instead."""
     arrivals = sorted(
         [
             traced.received

@@ -37,7 +37,7 @@ _FIELD_TYPES: dict[str, Any] = {
 
 
 def split_chunks(text: str) -> list[str]:
-    """Split the text into chunks at line ends, in reverse order, so that each can be popped and freed once parsed."""
+    """Split the text into chunks of whole lines. Return the last chunk first, so that `pop` takes them in order."""
     chunks = []
     at = 0
     while at < len(text):

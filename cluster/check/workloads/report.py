@@ -1,4 +1,10 @@
-"""Formats the result of a workload check as text and as JSON. The text is not escaped for any output format."""
+"""Formats the result of checking the client history of a Maelstrom workload, as text and as JSON.
+
+An *anomaly* is a proven violation, such as a lost write. Its *witness* is the operations that prove it. For
+transactions, the witness can be a cycle of *dependencies*, each of which says that one transaction precedes another.
+
+The text is not escaped for any output format.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +68,7 @@ _REASON_TEXTS = {
     Reason.UNORDERED_WRITES: "no anomaly was found, but a valid write order could not be determined; "
     "read each key before writing it, so that the history shows the order",
 }
-# Templates for a `Dependency`, by kind and basis.
+# Templates for a `Dependency`, by kind and basis. The basis says how the order of two values of a key is known.
 _DEPENDENCY_TEMPLATES: dict[tuple[str, Basis | None], str] = {
     ("realtime", None): "{before} completed before {after} began",
     ("process", None): "the same process ran {before} before {after}",
@@ -161,7 +167,7 @@ def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
 
 
 def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:
-    """Describe a transaction's steps. Of a long transaction, show only those on the relevant keys."""
+    """Describe a transaction's reads and writes. If there are many, show only those on `relevant_keys`."""
     assert is_array(steps)
     shown = steps if len(steps) <= _STEPS_SHOWN_MAX else [step for step in steps if step[1] in relevant_keys]
     parts = [f"{name} {format_value(key)} {format_value(value)}" for name, key, value in shown[: 2 * _STEPS_SHOWN_MAX]]

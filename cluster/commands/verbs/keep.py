@@ -1,4 +1,4 @@
-"""The `keep` command, which lets a lab outlive its dashboard."""
+"""The `keep` command, which lets a lab (a local cluster) outlive its dashboard."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.commands.verb import (
 
 
 class Keep(BaseCommand, frozen=True):
-    """Keeps the lab running after all clients have detached."""
+    """Keeps the lab running after every dashboard or other controlling program has detached from it."""
 
     def canonical(self) -> str:
         return "keep"

@@ -23,7 +23,7 @@ from cluster.core.types import Micros
 
 DETECTORS = ("akka", "normal", "cassandra", "timeout")
 PHI_TENTHS_MAX = 999
-# A *score* is a silence relative to the past intervals: the argument of the functions `akka`, `normal` and `cassandra`.
+# A *score* is a normalized silence, such as silence / mean. The functions `akka`, `normal` and `cassandra` map it to φ.
 # Scores are stored as integers, multiplied by this factor.
 SCORE_UNIT = 10_000
 _SCORE_MAX = 1_000.0

@@ -1,4 +1,6 @@
-"""Leader election (§5.2, §5.4.1), PreVote (thesis §9.6) and elections started by a leadership transfer (thesis §3.10).
+"""Raft leader election, including PreVote and the elections that a leadership transfer starts.
+
+See §5.2 and §5.4.1 of the Raft paper, and §9.6 (PreVote) and §3.10 (transfer) of Ongaro's thesis.
 
 Invariants:
 - A node votes for at most one candidate per term, and the vote is durable before the response is sent.
@@ -73,7 +75,7 @@ def on_request_vote(state: RaftState, candidate: NodeId, message: RequestVote, n
 
 
 def decide_vote(state: RaftState, candidate: NodeId, message: RequestVote, now: Micros) -> VoteReason:
-    """Return the rule that grants or rejects this vote request.
+    """Decide whether to grant a vote request. Return the reason, which also implies the decision.
 
     The request is rejected if this node has had recent contact with a leader (the leader lease), or if it can no longer
     vote for this candidate in the requested term. Otherwise it is granted unless the candidate's log is behind.

@@ -241,7 +241,7 @@ class RingStore:
         self._topology.on_rejected(message.member)
 
     def _on_shadow_request(self, sender: NodeId, message: ShadowRequest) -> None:
-        """Send the ring to a starting node, which needs it before it can serve (see `shadow`)."""
+        """Send the ring to a starting node, which needs it before it can serve (Cassandra's "shadow round")."""
         self._state.send(sender, ShadowResponse(True, dict(self._state.placement.ring)))
 
     def _purge_tombstones(self) -> None:

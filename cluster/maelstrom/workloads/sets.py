@@ -1,4 +1,4 @@
-"""The g-set and broadcast workloads: add unique integers, and read all of them."""
+"""Maelstrom's g-set (grow-only set) and broadcast workloads. Clients add unique integers to a set and read the set."""
 
 from __future__ import annotations
 
@@ -53,6 +53,7 @@ class GrowOnlySet(Workload):
 
 
 class Broadcast(GrowOnlySet):
+    # The same operations under other names. Each node is also sent the network topology at startup.
     add_type = "broadcast"
     element_field = "message"
     read_field = "messages"

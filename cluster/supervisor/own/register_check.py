@@ -18,13 +18,14 @@ from cluster.supervisor.own.final_result import FinalResult
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-_IDLE_KEYS_KEPT = 100  # the history of at most `2 * active_key_count + _IDLE_KEYS_KEPT` recent keys is kept
+# Histories are kept for the most recently used keys: twice as many keys as are in use at a time, plus this margin.
+_IDLE_KEYS_KEPT = 100
 _KEY_LINES_MAX = 10_000  # history lines kept per key; the batch checker cannot check a key with more
 _PAST_TENSE_BY_OPERATION = {"read": "read", "write": "wrote", "cas": "swapped"}
 
 
 class RegisterCheck:
-    """The `HistoryCheck` of the lin-kv workload. `active_key_count` is the number of keys in use at a time."""
+    """Checks the history line by line. `active_key_count` is the number of keys that the workload uses at a time."""
 
     name = "linearizable"
 

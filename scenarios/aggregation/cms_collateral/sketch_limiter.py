@@ -1,9 +1,10 @@
-"""A fixed-window rate limiter that counts all clients in one Count-Min sketch, with optional exact counters.
+"""A fixed-window rate limiter that counts the requests of all clients in one Count-Min sketch.
 
 Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
 
 Invariants:
-- Every request is counted, even a rejected one. A request is admitted while the client's estimate is within its limit.
+- Every request is counted, even a rejected one. A request is admitted if the sketch's estimate of the client's
+  request count is within the client's limit.
 - The window ends for all clients at once and resets the sketch. Changing the sketch's shape or update rule also resets
   it.
 """

@@ -8,7 +8,8 @@ each range. The maps have converged when all of them show the actual owners. The
 `rollout`, which has a "moved" record for each move and periodic samples of all maps.
 
 Violations:
-- One for each second, or part of a second, by which convergence is late. Convergence after 4.5 s gives three.
+- One for each second, or part of a second, by which convergence is late. For example, convergence 4.5 s after the last
+  move is 2.5 s late, which counts as three violations.
 - One for each request after the deadline that does not reach the slot's owner within five redirects or retries.
 
 Coverage (required for a conclusive run): every node was restarted, every range moved, the clients sent requests, and
@@ -105,7 +106,8 @@ def _overdue_seconds(
 ) -> Iterator[tuple[int, MapSample]]:
     """Yield (1, sample), (2, sample), ... for each second from the convergence deadline to `end_ns`.
 
-    Each sample is the latest one at the start of its second. `second_ns` is one second at the run's time scale.
+    Each sample is the latest one at the start of its second. A run can stretch all durations by a factor, and
+    `second_ns` is the length of one stretched second.
     """
     allowed_ns = CONVERGENCE_DEADLINE_MS * second_ns / 1_000
     second = 0

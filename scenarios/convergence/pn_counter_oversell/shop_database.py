@@ -1,4 +1,4 @@
-"""A shop's SQLite database: its counter state and its confirmed orders.
+"""A shop's SQLite database: its confirmed orders, and its replica of the counter (a CRDT) that tracks the stock.
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 

@@ -22,7 +22,10 @@ def list_responder_changes(facts: IncidentFacts) -> list[SettingChange]:
 
 
 def unmitigated_assignment(facts: IncidentFacts, name: str) -> SettingChange:
-    """Return `NAME=VALUE` as it would be during the incident without the responder; "" for an unknown setting."""
+    """Return the setting `name` as `NAME=VALUE`, with the value that it would have if the responder changed nothing.
+
+    Return "" if there is no such setting.
+    """
     released = (decoy.change for decoy in facts.log.plan.decoys if decoy.change.startswith(f"{name}="))
     broken = (f"{name}={setting.broken}" for setting in facts.spec.settings if setting.name == name)
     return next(released, "") or next(broken, "")

@@ -4,8 +4,8 @@ In the bloom-skips-urls incident, crawlers ask a Bloom filter whether each URL w
 with "fresh" (certainly not) or "seen" (possibly). When it is saturated, it often reports a new page as "seen". That is
 a false positive, and the page is skipped.
 
-A new page is one that was not crawled before the run. It is a high-value page if the site's sitemap lists it. The
-parameter `is_high_value_by_url` has one entry for each new page.
+A new page is one that was not crawled before the run. It is a high-value page if the site's sitemap lists it. In the
+functions below, the keys of `is_high_value_by_url` are exactly the new pages.
 
 The oracle reads the site's access log. These are violations:
 - A high-value page is skipped.
@@ -127,7 +127,10 @@ def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether the filter raised one alarm when its false positive rate got too high, and none otherwise."""
+    """Return whether the filter raised exactly one alarm, as soon as its false positive rate got too high.
+
+    If the rate never got too high, return whether the filter raised no alarm.
+    """
     # The filter periodically reports its estimated rate. The alarm must come no later than the first report above the
     # threshold.
     entries_over_threshold = [

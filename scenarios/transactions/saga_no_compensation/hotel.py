@@ -4,7 +4,7 @@ Runs as the process `hotel` in the saga-no-compensation incident, in which a tra
 flight is never refunded.
 
 Broken variant (choreography): this process subscribes to booked flights and publishes an event for each rejection.
-Fixed variant: the orchestrator calls it, and repeated steps are idempotent.
+Fixed variant: a saga orchestrator calls this process, and repeating a call has no further effect.
 
 Process args: `rooms` (the capacity).
 """

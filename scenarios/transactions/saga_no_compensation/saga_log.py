@@ -1,7 +1,7 @@
-"""The orchestrator's saga log (fixed variant): one key per saga in the replicated store, one transaction per step.
+"""The orchestrator's saga log: one key per saga in a replicated key-value store, one transaction per step.
 
 Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded.
+refunded. The incident's fix adds the orchestrator, which uses this log to resume sagas after a crash.
 
 Invariants:
 - A saga's state is written only if the store still holds the preceding version. If two orchestrators advance the same
@@ -29,7 +29,8 @@ class SagaConflict(FaultlineError):
 class SagaLog:
     """Saga states under `prefix`, which separates runs on a shared store.
 
-    The store counts a key's versions from 1 and `Saga.version` counts from 0, so a key's version is one higher.
+    The store counts a key's versions from 1 and `Saga.version` counts from 0, so a saga with version 0 is stored in a
+    key with version 1.
     """
 
     def __init__(self, kv: Kv, prefix: str) -> None:

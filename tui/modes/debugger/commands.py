@@ -63,7 +63,7 @@ def complete_command(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = Fa
 
 
 def _complete_node_arguments(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
-    """Return the possible continuations of arguments that name nodes, such as `n3 suspected by n1` and `n1 phi`."""
+    """Complete `typed`, the text after `verb`, to arguments that name nodes, such as `n3 suspected by n1`."""
     *words, last_word = typed.split(" ")
     following: tuple[str, ...] = ()
     if verb == "show" and len(words) < 2:
@@ -76,7 +76,7 @@ def _complete_node_arguments(verb: str, typed: str, nodes: tuple[NodeId, ...]) -
 
 
 def _pattern_continuations(words: list[str], last_word: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
-    """Return what can follow the complete `words` of a pattern about a suspicion or a rumor."""
+    """Complete a pattern about a suspicion or a gossip rumor. `words` precede `last_word`, which is being typed."""
     match words:
         case [] if last_word:
             return nodes

@@ -105,20 +105,22 @@ class DrillView(ModeView, frozen=True):
     diagnosis_index: int | None = None  # the index in `root_causes` of the last diagnosis
     detail_question: str = ""  # asks for a fact from the logs, such as the affected order; "" for none
     detail_answer: str = ""
-    pins: dict[str, str] = {}  # evidence: a line id (`4:ledger/payd:12`) -> its text, or a log file -> ""
+    # The log lines and files that the trainee marked as evidence. A line's id, such as `4:ledger/payd:12` (batch, file
+    # and line), maps to the line's text. A whole file maps to "".
+    pins: dict[str, str] = {}
     summary: str = ""  # written by the trainee for the post-mortem
 
     severity: int | None = None
     last_update: str = ""  # the text of the latest status update
-    update_age_s: float = 0.0  # the time since that update or else since the first page, excluding pauses
+    update_age_s: float = 0.0  # the age of that update (or of the first page, if none), excluding pauses
     update_interval_s: float = 180.0  # the longest interval between status updates that costs no points
 
     settings: tuple[ServiceSetting, ...] = ()  # those that the trainee can change
     changes: tuple[Change, ...] = ()  # by the trainee and by releases (simulated deployments)
-    release_ids: dict[str, str] = {}  # `Change.text` -> the ID of the release
+    release_ids: dict[str, str] = {}  # the release ID for each release in `changes`, by `Change.text`
 
     recovered: bool = False  # enough consecutive batches were clean
-    has_accepted_resolve: bool = False  # `resolve` was accepted; the drill ends once `recovered` is true as well
+    has_accepted_resolve: bool = False  # the trainee resolved the incident; the drill ends once `recovered` is true too
     needs_unmitigated_rerun: bool = False  # an extra batch will run at the end without mitigations, for comparison
     is_rerunning_unmitigated: bool = False
     failure: str = ""  # why the drill ended early; "" if it did not

@@ -37,8 +37,8 @@ def _natural_sort_key(name: str) -> tuple[str, int]:
 def _processes_in_target(target: str) -> list[str]:
     """Return the names of the processes in a fault's target.
 
-    A partition's target lists groups of processes, such as "n1 | n2 n3". Return the smallest group, or an empty list if
-    there is a tie.
+    A partition's target lists groups of processes, such as "n1 | n2 n3". Only the smallest group counts as the target,
+    because it is the one that is cut off. If the smallest groups are equal in size, return an empty list.
     """
     sides = sorted((re.findall(r"[a-z0-9]+", side) for side in target.split("|")), key=len)
     return [] if len(sides) > 1 and len(sides[0]) == len(sides[1]) else sides[0]

@@ -22,7 +22,7 @@ class ScrollState(ModeState, frozen=True):
 
 
 class InterceptionState(ModeState, frozen=True):
-    """Whether the timeline's interception keys, which deliver, drop or edit a message, apply to the selection.
+    """Whether the keys that deliver, drop or edit a message apply to the message selected on the Timeline screen.
 
     Attributes:
         selects_waiting_message: True if the selected message has not been delivered yet, because the user has held it

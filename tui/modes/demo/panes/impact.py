@@ -3,9 +3,10 @@
 An incident can define this number in the [demo.counter] section of its spec. Otherwise, a finished run shows its
 violation count, and a run in progress shows a provisional number.
 
-The provisional number comes from the spec's [view] section, which defines counters and a table for the run. Each can
-have a condition such as `bad = "> 10"` that says which values are wrong (see `scenarios.spec.view`). The number is
-never red before the verdict, because a run can have wrong values and still pass.
+The provisional number comes from the spec's [view] section, which defines counters and a table for the run. A
+counter or a table column can have a condition such as `bad = "> 10"` that says which values are wrong (see
+`scenarios.spec.view`). The number is never drawn in red while the run is in progress, because a run can have wrong
+values and still pass.
 
 The module also provides the label that marks a replayed run as recorded.
 """

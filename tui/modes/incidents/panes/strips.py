@@ -1,4 +1,4 @@
-"""Draws the table of an incident run whose last column holds arrays of counters, such as a Count-Min sketch's rows.
+"""Draws a table in which each row ends with an array of counters, such as one row of a Count-Min sketch.
 
 Each array is drawn as a *strip*: a line of terminal cells in which a higher counter has a denser shade. The process
 that records the array can also highlight counters, which are drawn as `HIGHLIGHT_GLYPH`. An incident spec selects this

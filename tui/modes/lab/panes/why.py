@@ -197,7 +197,7 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, is_pre_vote
 
 
 def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
-    """Describe running nodes that still act as leader although a newer term has one."""
+    """Describe running nodes that still act as leader although another node leads a newer term."""
     leader = current_leader(view)
     states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
     stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
@@ -218,7 +218,7 @@ def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
 
 
 def explain_blocked_commits(view: ClusterView) -> list[list[StyledText]]:
-    """Return one block for each leader that cannot commit its next entry, naming the voters that have and lack it."""
+    """Return a block for each leader that cannot commit its next entry, showing which voters have the entry."""
     leaders = [
         node.state
         for node in view.nodes.values()

@@ -1,4 +1,4 @@
-"""The etcd baseline: the installed binary with its default settings."""
+"""Benchmarks the installed etcd with its default settings, as a baseline for comparison with faultline's own store."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ from tui.tools.bench.report import Progress, Report, table
 CONDITIONS: Final = ("crash", "pause", "loss", "jitter")
 # The fixed timeouts to evaluate, in gossip intervals.
 TIMEOUT_ROUNDS: Final = (2, 3, 5, 7, 10, 15, 20)
-# By default, each condition lasts this many rounds divided by the number of nodes.
+# By default, a condition lasts this number divided by the node count, in gossip intervals: 3,000 for five nodes.
 _DEFAULT_ROUNDS_TIMES_NODES: Final = 15_000
 # Every heartbeat arrival is kept in memory, so this limits a condition to about 500 MB.
 ARRIVALS_MAX: Final = 4_000_000
