@@ -7,6 +7,7 @@ The runner (`scenarios.run`) starts the processes and injects the faults. A typi
 4. The runner sends `Finish`.
 
 A process injects a fault at a failpoint, which is a named place in its code. A hit is one pass through a failpoint.
+Network faults are injected by a proxy, a process that relays the calls between other processes.
 
 Two fields are common to several messages. `name` is the name of the process that sends the message. `fault_index`
 identifies one of the run's faults.
@@ -45,9 +46,9 @@ class ProcessConfig(msgspec.Struct, frozen=True):
     work_dir: str
     backends: dict[str, tuple[str, ...]]  # name -> URLs
     key_prefix: str
-    clock: str = ""  # the path of the run's shared clock file; "" if the run cannot be frozen
+    clock: str = ""  # the path of the run's shared clock file; "" if the run cannot be paused as a whole
     routes: dict[str, str] = {}  # callee -> the socket of the proxy through which to call it
-    scale: float = 1.0  # the run's time scale
+    scale: float = 1.0  # the time scale, a factor applied to the run's durations
 
 
 class StartWorkload(msgspec.Struct, frozen=True, array_like=True, tag="go"):
@@ -68,7 +69,8 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
 
     To select hits by an argument of the failpoint instead:
         match_field: The argument, such as "order".
-        hits_left_by_value: How many more hits trigger the fault for each of its values, such as `{"o7": 2}`.
+        hits_left_by_value: The number of hits that still trigger the fault, by value of that argument. For example,
+            `{"o7": 2}` selects the next two hits for order o7.
     """
 
     failpoint: str
@@ -138,7 +140,10 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
 
 
 class FailpointFired(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
-    """Reports that a failpoint is injecting its fault. `operation_id` is its `Arm.match_field` value, or ""."""
+    """Reports that a failpoint is injecting its fault.
+
+    `operation_id` is the value of the argument that `Arm.match_field` names, such as "o7". Without one, it is "".
+    """
 
     name: str
     fault_index: int
@@ -160,7 +165,7 @@ class SkewApplied(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
 
 
 class ResponseIntercepted(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """Reports that a proxy dropped or delayed an RPC response. `operation_id` is, for example, its order ID."""
+    """Reports that a proxy dropped or delayed an RPC response. `operation_id` is, for example, an order ID."""
 
     name: str
     fault_index: int

@@ -6,7 +6,7 @@ keys.
 
 Invariants:
 - Data flows one way: events go from the session into the store, and each frame computes the panes' rows from the
-  store. Keys flow back to the session as commands.
+  store. Key presses reach the session only as commands.
 - A failure in the UI does not affect the cluster. The terminal is restored, and the error is printed on exit.
 - Only visible panes are computed.
 """
@@ -63,7 +63,7 @@ class DashboardOptions(NamedTuple):
     """The optional parts of a dashboard.
 
     Attributes:
-        modes: Additional modes, and configured instances of built-in ones.
+        modes: Modes to add. To configure a built-in mode, pass an instance of it here.
         on_start: Called with the app once its first screen is shown.
         state_dir: The directory for the dashboard's own files, or None to write none.
         config: The user's settings.

@@ -1,7 +1,7 @@
 """The debugger's commands and their parser: `to role leader`, `why m906`, `drop m906`, `crash n3 for 1s`.
 
-A line that does not start with a debugger command is parsed as a lab command, so faults have the same syntax as
-everywhere else. A syntax error raises `UsageError` with the column and what was expected there.
+Any line that is not a debugger command is parsed as a *lab command*: one that operators also use on a live cluster,
+such as `crash n3`. A syntax error raises `UsageError` with the column and what was expected there.
 
 A *step* is one numbered event of the run, and a *pattern* is a search expression such as `role leader`. A *branch* is
 an alternative continuation of a simulated run, for example with one message dropped.
@@ -145,7 +145,7 @@ class Compare(msgspec.Struct, frozen=True):
 
 
 class Save(msgspec.Struct, frozen=True):
-    """Save the current branch as a repro file."""
+    """Save the current branch as a repro file, from which the simulator can repeat the run."""
 
     file: str
 

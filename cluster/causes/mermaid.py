@@ -1,4 +1,6 @@
-"""Exports a trace as a Mermaid sequence diagram, which GitHub renders in Markdown files.
+"""Exports the trace of a cluster's run as a Mermaid sequence diagram, which GitHub renders in Markdown files.
+
+A *step* is one numbered event of the run. A *turn* is one node's handling of one input, such as a message.
 
 - Heartbeats, their responses and gossip are omitted, unless they change the receiver's role or leader or make it remove
   log entries. A note counts the omitted messages.
@@ -94,7 +96,7 @@ def _describe_omitted(count: int) -> str:
 
 
 def _turns_and_notes(trace: RunTrace, first_step: int, last_step: int) -> list[tuple[int, Turn | str]]:
-    """Return the turns (one per input that a node handled) and the notes on faults, each with its step, in order."""
+    """Return the turns and the notes on faults in order, each with its step number."""
     turns: list[tuple[int, Turn | str]] = [
         (turn.step, turn) for turn in trace.turns if first_step <= turn.step <= last_step
     ]

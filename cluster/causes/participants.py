@@ -1,4 +1,8 @@
-"""Orders the participants of a trace: the nodes by number, then the clients and services of user-supplied nodes."""
+"""Orders the senders and receivers of a run's messages.
+
+The nodes come first, by number. A run of user-supplied nodes also has clients and Maelstrom services, such as `lin-kv`,
+which follow the nodes.
+"""
 
 from __future__ import annotations
 

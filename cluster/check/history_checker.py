@@ -2,8 +2,9 @@
 
 For example, if a read of key "x" returned a stale value, the result has a violation for "x" that names that read.
 
-Work is counted in *steps*, which are the same on every machine. The keys are advanced round-robin, a few steps at a
-time, so that a hard key cannot hide an easy violation on another key.
+Work is counted in search *steps* rather than in time, so the result is the same on every machine. Some keys need a long
+depth-first search. The checkers therefore run round-robin, a few steps at a time, so that one such key cannot hide an
+obvious violation on another key.
 """
 
 from __future__ import annotations
@@ -74,10 +75,10 @@ def check_history(
     """Check every key of a history for linearizability.
 
     Args:
-        steps_max: The limit on the steps of the depth-first searches that hard keys need, plus a small allowance per
-            operation. Keys that are undecided at the limit are reported as unknown.
-        initial: The initial value of every key as text in EDN (Jepsen's data format), None for absent, or `UNSTATED` to
-            infer the possibilities.
+        steps_max: The limit on the steps of all depth-first searches together. A small allowance per operation is
+            added. Keys that are undecided at the limit are reported as unknown.
+        initial: The initial value of every key as text in EDN (Jepsen's data format). None means that the keys start
+            absent. With `UNSTATED`, the possible initial values are inferred from the history.
 
     Raises:
         Malformed: A value has the wrong type for its operation, or the history spells one key or value in two ways,

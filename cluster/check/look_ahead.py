@@ -22,7 +22,11 @@ _MUTATIONS_PER_STEP = 50  # examining this many mutations costs as much as one s
 
 
 class _Contributors(NamedTuple):
-    """The mutations from `from_index` on that may be part of an observed value, each with its index."""
+    """The mutations that may have contributed to the value `observed`, as (index, operation) pairs.
+
+    `from_index` is where the scan of the successful operations began. An `indeterminate` mutation has an unknown
+    outcome, for example because it timed out.
+    """
 
     observed: Content
     from_index: int

@@ -1,7 +1,7 @@
 """Validates and applies the protocol settings that `set NAME VALUE` changes.
 
-A setting is a field of a `Policy`, the configuration of Raft, gossip, failure detection and clients. An injected bug
-(`--break`) is also a setting.
+A setting is a field of a `Policy`, the configuration of Raft, gossip, failure detection and clients. Some settings
+inject a bug: for example, `--break pre_vote` sets `pre_vote` to "off".
 
 Invariants:
 - A value of the wrong type or out of range is rejected before anything changes.
@@ -33,7 +33,7 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
 _SAFEGUARDS = ("pre_vote", "check_quorum")
 DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 
-# A value that matches is stored as it was typed. Other values are rewritten in canonical form.
+# A value that matches this pattern is stored as typed. Other values are rewritten in canonical form.
 _VERBATIM_VALUE = re.compile(r"[A-Za-z0-9.µ]+\Z")
 
 # Inclusive limits. With a timer below a millisecond, a node would do nothing else.

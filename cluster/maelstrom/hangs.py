@@ -26,8 +26,8 @@ class HangDetector:
     """Warns once per hang.
 
     Attributes:
-        stdout_closed_us: For each node whose stdout has ended but whose process has not exited, the lab time at which
-            stdout ended. The caller maintains it.
+        stdout_closed_us: For each node whose stdout has ended but whose process has not exited, the time on `clock` at
+            which stdout ended. The caller maintains it.
     """
 
     def __init__(self, nodes: Sequence[NodeId], clients: Clients, clock: Clock, outbox: Outbox) -> None:

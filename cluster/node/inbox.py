@@ -1,14 +1,15 @@
-"""Bounded queues of a node's inputs. I/O callbacks add inputs, and the node's driver takes them in batches.
+"""Bounded queues of a node's inputs. I/O callbacks add inputs, and the node's main loop takes them in batches.
 
 There are three queues: messages from peers, client requests, and *control inputs* from the supervisor (operator
 commands, node lists and policy changes). The inbox also remembers which disk writes have become durable.
 
 Invariants:
-- I/O callbacks only enqueue. No input is handled until the driver has read the clock.
+- I/O callbacks only enqueue. The main loop reads the clock before it handles any input, in order to detect whether the
+  process was paused.
 - When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
   are counted.
-- Disk completions and watch cancellations are never dropped. They cannot accumulate: a completion replaces the previous
-  one, and the number of watches is limited.
+- Disk completions are never dropped. They cannot accumulate, because each replaces the previous one.
+- Cancellations of a *watch* (a client's subscription to changes) are never dropped. The number of watches is limited.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ class Inbox:
         self.overflowed += 1
 
     def add_watch_request(self, watch_id: int, request: Acknowledge | Unwatch) -> None:
-        """Queue, as a client request, the acknowledgement or cancellation of a watch (a subscription to changes)."""
+        """Queue a watch's acknowledgement or cancellation as a client request."""
         if isinstance(request, Unwatch) or len(self._clients) < CLIENT_REQUESTS_MAX:
             self._clients.append(FromClient(watch_id, request))
             self._wake()
@@ -116,7 +117,7 @@ class Inbox:
         self._wake()
 
     def mark_durable(self, write_token: int) -> None:
-        """Record a disk completion: the `Persist` with this token (from 1) and all earlier ones are durable."""
+        """Record that disk write number `write_token` and all earlier writes are durable. Numbers start at 1."""
         self._durable_write_token = write_token
         self._wake()
 

@@ -71,7 +71,7 @@ class NodePipes:
         return data
 
     def _prune_consumed_writes(self, unread_bytes: int) -> None:
-        """Remove the writes that the node has fully read from the log, given the bytes left in the stdin pipe."""
+        """Forget the logged writes that the node has fully read. `unread_bytes` are still in the stdin pipe."""
         while self._writes and self._writes_bytes - len(self._writes[0][1]) >= unread_bytes:
             self._writes_bytes -= len(self._writes.popleft()[1])
 

@@ -1,4 +1,4 @@
-"""Serves the clients that attach to a lab, such as dashboards and scripts: the server side of `cluster.session`.
+"""Serves the dashboards and scripts that attach to a lab (a running cluster). The client side is `cluster.session`.
 
 A client first receives the lab's current state (the *view*), and then every event. An *operator* is a client that can
 also send commands; an *observer* cannot.
@@ -54,16 +54,16 @@ from cluster.telemetry.view import ClusterView
 
 ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
-# A client with more queued commands is disconnected. A script may schedule many commands for one instant, so
-# `LiveSession.submit` spreads them out.
+# A client with more queued commands is disconnected. To stay below this limit, the client (`LiveSession.submit`)
+# spreads out the commands that a script schedules for the same instant.
 _QUEUED_COMMANDS_MAX = 2_000
 # How long one client's commands may run before the other clients are served, so that a burst does not delay them.
 _TIME_SLICE_S = 0.005
 _BATCH_EVENTS_MAX = 500
 # The minimum time between two batches of events.
 _BATCH_DELAY_S = 0.005
-# The minimum time if only `_DELAYABLE_EVENTS` are queued: half of the dashboard's refresh interval. There can be 200
-# such events per second, and waking the dashboard for each one is expensive.
+# The minimum time between batches if only `_DELAYABLE_EVENTS` are queued: half of the dashboard's refresh interval.
+# There can be 200 such events per second, and waking the dashboard for each one is expensive.
 _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (
     NodeState,

@@ -1,4 +1,7 @@
-"""Saves the failing runs of a sweep as repro files, which `faultline sim --repro` and `faultline debug` read."""
+"""Saves the failing runs of a sweep (many simulations with different seeds) as repro files.
+
+`faultline sim --repro` and `faultline debug` repeat a run from its repro file.
+"""
 
 from __future__ import annotations
 

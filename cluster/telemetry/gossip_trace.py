@@ -42,7 +42,7 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         heartbeats: The changed heartbeat counters, as (node, generation, counter). A node's generation increases each
             time it restarts.
-        endpoints: The gossip state of each node that restarted or whose keys changed.
+        endpoints: The gossiped state of each node that restarted or changed the key-value pairs that it publishes.
         is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """
 
@@ -143,7 +143,7 @@ class GossipTracer:
 
 
 def _generation_and_versions(digest: Digest) -> tuple[int, int, int]:
-    """Return the fields of a digest that change when a node restarts or its keys change."""
+    """Return the fields of a node's state summary that change when it restarts or changes its key-value pairs."""
     return digest.generation, digest.max_version, digest.gc_version
 
 

@@ -1,4 +1,7 @@
-"""Replaces node IDs with server names in text for people. Events identify a server by its ID, such as n2 for etcd2."""
+"""Replaces node IDs with server names in displayed text, such as n2 with etcd2.
+
+When the cluster consists of real servers such as etcd, events still identify each server by a node ID.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from collections.abc import Mapping
 from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 
-# Not part of a longer name, a range such as n1-n3, or a path.
+# Matches a node ID, unless it is part of a longer name, a range such as n1-n3, or a path.
 _NODE_ID = re.compile(r"(?<![\w/-])n[1-9][0-9]*(?![\w/-])")
 
 
@@ -18,5 +21,5 @@ def substitute_names(names: Mapping[NodeId, str], text: str) -> str:
 
 
 def name_servers(view: ClusterView, text: str) -> str:
-    """Replace the node IDs in `text` with the servers' names. For other kinds of lab, return `text` unchanged."""
+    """Replace the node IDs in `text` with the servers' names. If `view` has no servers, nothing changes."""
     return substitute_names({server.node: server.name for server in view.servers}, text)

@@ -1,7 +1,8 @@
-"""The events of a lab of user-supplied nodes (`faultline own`), such as "a partition dropped n1's message to n2".
+"""The events of a *lab* (a running cluster) of user-supplied nodes, such as "a partition dropped n1's message to n2".
 
-Such nodes emit no telemetry. These events come from the *router*, the process that carries their traffic. The nodes are
-either Maelstrom programs, which exchange JSON messages, or *servers* such as etcd, which connect through TCP proxies.
+These nodes, which `faultline own` runs, emit no telemetry. The events come from the *router*, the process that carries
+their traffic. The nodes are either Maelstrom programs, which exchange JSON messages, or *servers* such as etcd, which
+connect through TCP proxies.
 
 Text from a node is untrusted, and must be escaped for display. Recordings decode these events by position, so append
 new fields and give them defaults.
@@ -34,6 +35,7 @@ MESSAGE_HELD: Final = "held"  # withheld by a `hold` command until an operator r
 MESSAGE_DELIVERED: Final = "delivered"
 MESSAGE_DROPPED: Final = "dropped"
 
+# Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512
 MESSAGES_MAX: Final = 2_000
 HELD_MAX: Final = 500
@@ -122,7 +124,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The totals and current rates of the traffic in one direction between two nodes, services or `ALL_CLIENTS`.
 
     Attributes:
-        sent: The number of messages, including dropped ones. Servers have no messages, so each TCP read counts as one.
+        sent: The number of messages, including dropped ones. For servers, each TCP read counts as one message.
         dropped: The number of dropped messages. For servers, each blocked byte or connection counts as one.
         fault: The ID of the last fault that dropped traffic, or 0.
         bytes_per_s: Measured only for servers.

@@ -1,4 +1,7 @@
-"""The records of a trainee's actions in a drill, and queries over them."""
+"""The records of a trainee's actions in an on-call drill, such as a diagnosis or a restart, and queries over them.
+
+In most drills, the trainee repairs a service. In the *lab drill*, the trainee looks for a fault in a Raft cluster.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ _VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Ver
 
 
 class ActionOutcome(StrEnum):
-    """What an action achieved, where that matters for the score but does not show in the service's results."""
+    """An effect of an action that counts towards the score, but cannot be derived from the service's results."""
 
     NONE = ""
     RESTARTED_DOWN_PROCESS = "was_down"
@@ -27,9 +30,9 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it was performed, in seconds since the drill started.
-        result: The response shown to the trainee. For a pinned line, the text of the line.
+        result: The response shown to the trainee. If the action pinned a log line as evidence, that line's text.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
-        actor: In a team drill, the name of the responder who performed it. An unset field is not saved.
+        actor: In a team drill, the name of the responder who performed it. Otherwise unset, and not saved.
     """
 
     at_s: float

@@ -1,8 +1,8 @@
-"""The format version of a run directory, stored in `version.json`.
+"""The format version of a run directory (the records of one incident run), stored in its `version.json`.
 
 Invariants:
 - A directory without the file has version 1, which every later release can read.
-- A newer version is rejected, with both numbers in the error, before any record is read.
+- A version above `VERSION` is rejected before any record is read. The error gives the found and the supported version.
 """
 
 from __future__ import annotations

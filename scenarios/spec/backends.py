@@ -1,8 +1,10 @@
 """The `[backend.NAME]` tables of an incident spec: the servers that a run needs besides its application processes.
 
-A backend is a group of servers of one kind. The kinds `etcd` and `ringstore` run as built-in clusters, which faultline
-implements itself. A single server has the name of its backend, such as `redis`. Several servers are numbered, such as
-`redlock1` to `redlock5`. The servers of a built-in cluster are numbered even if there is only one.
+A backend is a group of servers of one kind. The kinds `etcd` and `ringstore` (a Cassandra-style store) run as built-in
+clusters, which faultline implements itself.
+
+A single server has the name of its backend, such as `redis`. Several servers are numbered, such as `redlock1` to
+`redlock5`. The servers of a built-in cluster are numbered even if there is only one.
 """
 
 from __future__ import annotations
@@ -26,15 +28,18 @@ BUILTIN_CLUSTERS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
 class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One backend and its servers.
 
+    The documented TOML keys are the attribute names. `name=` gives older keys, such as `use`, that still work.
+
     Attributes:
         description: What the incident uses the backend for.
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
             `cluster/backends/ringstore/policy.py`. A value of the form `$NAME` is replaced by the setting NAME. If that
             setting changes during a run, the cluster is updated.
-        timers_ms: Timers of a built-in cluster, multiplied by the time scale; a value may be `$NAME`. The keys for
-            `etcd` are `heartbeat` (the interval), `election` (the minimum election timeout), `spread` (the maximum
-            election timeout minus the minimum) and `lease` (the TTL that processes request).
+        timers_ms: Timers of a built-in cluster. A value may be `$NAME`, as in `policy`. Like the other durations in the
+            spec, the timers are multiplied by the run's time scale. The keys for `etcd` are `heartbeat` (the interval),
+            `election` (the minimum election timeout), `spread` (the maximum election timeout minus the minimum) and
+            `lease` (the TTL that processes request).
         replicate: For `redis`, replicate the first server to the others asynchronously. To inject network faults into
             the replication, declare a `[[link]]` from a replica to this backend.
         restart_delays_ms: The delays before successive restarts of a server that exits by itself, as a ringstore

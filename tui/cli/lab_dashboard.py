@@ -53,7 +53,7 @@ def start_and_show_lab(
 ) -> int:
     """Start a lab, run a script on it, and show it in the dashboard. Return the exit code.
 
-    Set `reads_stdin` if the script came from standard input. The dashboard then reopens the terminal for its keys.
+    Set `reads_stdin` if the script came from standard input. The dashboard then reopens the terminal to read keys.
     With `share`, the dashboard is also mirrored to browsers.
     """
     if reads_stdin:
@@ -136,7 +136,7 @@ async def _show_session(
     """Run the dashboard on an open session, print the exit summary and return the exit code.
 
     Args:
-        script: Runs once the cluster is ready.
+        script: The user's script of commands, which starts when the cluster is ready.
         splash: The startup display that the dashboard takes over from.
         is_traced: Whether the nodes report their messages from the start (`--messages`), for the timeline tab.
         modes: Dashboard features to add to the built-in ones, such as browser sharing.

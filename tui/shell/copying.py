@@ -11,7 +11,7 @@ from tui.shell.controller import Context
 from tui.terminal.clipboard import Clipboard, describe_copied_text
 from tui.widgets.rows import RowPane
 
-# The size at which a pane is rendered for a copy.
+# To be copied, a pane is rendered again with this many columns and lines.
 COPY_WIDTH = 100
 COPY_LINES_MAX = 400
 

@@ -33,7 +33,7 @@ _UNREACHABLE_CODES = (rpc.StatusCode.UNAVAILABLE, rpc.StatusCode.DEADLINE_EXCEED
 
 
 class Member:
-    """A channel to one etcd member. `target` is a gRPC target for one resolved IP address of `address`."""
+    """A channel to one etcd member. `target` is one IP address of its host, such as "ipv4:127.0.0.1:2379"."""
 
     def __init__(self, address: Address, target: str) -> None:
         self._address = address

@@ -1,4 +1,4 @@
-"""Explains why a Raft node received no messages from a leader, a follower or the voters.
+"""Explains why a Raft node stopped receiving messages, for example why a follower missed its leader's heartbeats.
 
 The possible causes are lost messages and faults. Each function yields *claims*, the lines of an answer to the
 debugger's `why` command. A *turn* is one node's handling of one input, and a *step* is one numbered event of the run.
@@ -52,7 +52,7 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
     """List the peers from which a leader had received nothing for a long time, and what happened to the messages.
 
     `leader_turn` is the leader's turn at which the silence is measured. `election_turn` is the turn in which it became
-    leader, or the gap in the trace that hides that turn.
+    leader. It is a `Gap` if that part of the trace is missing.
     """
     leader = leader_turn.node
     gap = trace.find_gap(leader, 0, leader_turn.step)

@@ -1,4 +1,7 @@
-"""applied ≤ commit ≤ last (Raft figure 2): an entry is first appended, then committed, then applied."""
+"""Checks that each Raft node has applied index ≤ commit index ≤ last log index (Raft paper, figure 2).
+
+This order must hold because an entry is first appended, then committed, then applied.
+"""
 
 from __future__ import annotations
 

@@ -27,11 +27,11 @@ class Reason(StrEnum):
     NO_SUCCESS = "no-success"  # no operation succeeded
     NO_WRITE = "no-write"  # no write succeeded
     NO_READ = "no-read"  # no read returned any data
-    NO_FINAL_READ = "no-final-read"  # no successful final read (see `final_reads`) followed the last write
+    NO_FINAL_READ = "no-final-read"  # no final read (of the converged state) succeeded after the last write
     FINAL_READ_FAILED = "final-read-failed"  # a node's last final read failed, so it may not have converged
     INDEFINITE_POLL = "indefinite-poll"  # a poll with an unknown outcome may have consumed a missing message
     TOO_MANY_IDS = "too-many-ids"  # the history has too many generated IDs to compare
-    TOO_MANY_SUMS = "too-many-sums"  # the counter adds with unknown outcomes have too many possible sums
+    TOO_MANY_SUMS = "too-many-sums"  # additions with unknown outcomes allow too many possible counter values
     REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
     UNORDERED_WRITES = "unordered-writes"  # no anomaly was found, but neither was a valid order of the writes
 
@@ -135,7 +135,7 @@ class AnomalyLog:
             self._first[name] = Anomaly(name, tuple(dict.fromkeys(operations)), details)
 
     def add_once(self, subject: Hashable, name: str, *operations: Operation, **details: Any) -> None:
-        """Add an instance, unless one with this name was already added for `subject`."""
+        """Add an instance, unless one with this name was already added for `subject`, such as a key."""
         if (name, subject) not in self._subjects:
             self._subjects.add((name, subject))
             self.add(name, *operations, **details)

@@ -20,7 +20,7 @@ _SKEW_MAX_US = 3_600 * SECOND
 
 
 class Skew(NodeCommand, frozen=True, kw_only=True):
-    """Steps the nodes' clocks forward or back by `skew_us`."""
+    """Makes the nodes' clocks jump forward or back by `skew_us`."""
 
     skew_us: Micros
     for_us: Micros = 0

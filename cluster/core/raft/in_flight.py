@@ -72,7 +72,8 @@ class SnapshotStream(msgspec.Struct):
         sent_bytes: The number of bytes sent, which is the offset of the next chunk.
         acked_bytes: The number of bytes that the follower has received.
         heartbeat_seq: The sequence number of the latest heartbeat.
-        sent_bytes_at_heartbeat: `sent_bytes` when that heartbeat was sent. A lower answer means that a chunk was lost.
+        sent_bytes_at_heartbeat: `sent_bytes` when that heartbeat was sent. If the follower reports fewer bytes, a chunk
+            was lost.
     """
 
     snapshot: Snapshot
@@ -115,7 +116,7 @@ class IncomingSnapshot(msgspec.Struct):
 
 
 class LeadershipTransfer(msgspec.Struct):
-    """A leadership transfer in progress (thesis §3.10).
+    """A leadership transfer in progress (Ongaro's Raft thesis, §3.10).
 
     Attributes:
         deadline_us: The time at which the leader aborts the transfer.

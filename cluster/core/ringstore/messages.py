@@ -1,4 +1,4 @@
-"""The ring store's internode messages, client requests and replies.
+"""The internode messages, client requests and replies of the ring store, a leaderless store modelled on Cassandra.
 
 The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
 
@@ -101,7 +101,7 @@ class StreamPage(msgspec.Struct, frozen=True, array_like=True, tag="P"):
 
 
 class Rejected(msgspec.Struct, frozen=True, array_like=True, tag="x"):
-    """Rejects request `id` because the requester was removed from the ring. `member` is the requester's entry."""
+    """Rejects request `id` because its sender was removed from the ring. `member` is that node's ring entry."""
 
     id: int
     member: RingEntry

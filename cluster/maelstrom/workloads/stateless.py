@@ -1,4 +1,7 @@
-"""The echo and unique-ids workloads, which need no final reads."""
+"""Maelstrom's echo and unique-ids workloads, in which a node returns the request's payload or generates a unique ID.
+
+Neither workload stores data, so the clients do not read any state back at the end of a run.
+"""
 
 from __future__ import annotations
 

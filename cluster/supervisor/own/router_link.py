@@ -1,4 +1,4 @@
-"""The supervisor's connection to the router.
+"""The connection to the router from the supervisor, the process that manages the cluster.
 
 The *router* is the process that carries the messages between user-supplied nodes and runs the workload clients.
 """
@@ -20,6 +20,7 @@ class RouterLink:
     """Accepts the router's one connection, and matches its responses to requests.
 
     Messages that are sent before the router connects are queued. After it disconnects, every request fails.
+    `on_report` receives each message from the router that is not a response.
     """
 
     def __init__(self, on_report: Callable[[FromRouter], None]) -> None:
@@ -55,7 +56,7 @@ class RouterLink:
             self._unsent.append(message)
 
     def submit(self, build_request: Callable[[int], ToRouter], on_response: Callable[[Response], None]) -> None:
-        """Send the request that `build_request` creates from a request number."""
+        """Send `build_request(request_id)` with a new ID, and call `on_response` when the response arrives."""
         if self._has_ended:
             on_response(Response(0, False, _ROUTER_GONE))
             return
@@ -64,7 +65,7 @@ class RouterLink:
         self.send(build_request(self._last_request))
 
     def request(self, build_request: Callable[[int], ToRouter]) -> asyncio.Future[Response]:
-        """Send a request now, and return a future for its response."""
+        """Send a request as `submit` does, but return a future for its response."""
         future: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
         self.submit(build_request, lambda response: None if future.done() else future.set_result(response))
         return future

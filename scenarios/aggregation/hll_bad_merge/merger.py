@@ -14,7 +14,7 @@ Process args:
 Settings:
     merge: The merge method.
         - "registers": Take the maximum of each register, without any check.
-        - "fold": Reduce all sketches to the lowest precision among them first.
+        - "fold": Reduce all sketches to the lowest precision among them, and then merge their registers.
         - "checked": Like "fold", but reject sketches whose hash seeds differ.
         - "pfmerge": Upload the sketches to Redis and merge them there.
     seed: The shards' hash seed, or "redis" if they count directly in Redis. With "redis", `merge` is ignored.

@@ -2,7 +2,7 @@
 
 In this incident, a Redis-style cluster gossips slot moves too slowly during a rolling restart.
 
-Workload: random slots (shards of the key space) to request.
+Workload: requests for random slots (shards of the key space).
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the gossip payload,
 fanout and interval.
@@ -23,7 +23,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"slot": slot} for slot in rng.sample(range(SLOT_COUNT), REQUEST_COUNT)]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case overrides some of the incident's broken settings or, with base="canonical", some of its fixed settings.
 METAMORPHIC = (
     MetamorphicCase(
         name="full map in every message",

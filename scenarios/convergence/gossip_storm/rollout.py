@@ -58,7 +58,7 @@ class Rollout:
         self._in_progress = True
 
     async def restart_nodes(self) -> None:
-        """For each node, move its ranges away, and then emit the trace event that makes the runner restart the node."""
+        """For each node, move its ranges away, and then request its restart by emitting a trace event."""
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
@@ -136,9 +136,10 @@ class Rollout:
         return correct_maps
 
     def _trace_lag(self, stale_range_moved_ns: list[int], last_move_ns: int) -> None:
-        """With the setting `sli=on` (service level indicator), trace the age of the oldest move that some map lacks.
+        """Emit a trace event with the age of the oldest move that some map still lacks, if the setting `sli` is on.
 
-        `stale_range_moved_ns` holds the time of the latest move of each range that is wrong in some map.
+        That age is the service level indicator (SLI). `stale_range_moved_ns` has one item per range that is wrong in
+        some map: the time at which that range last moved.
         """
         if last_move_ns and self._process.setting("sli") == "on":
             now = now_ns()

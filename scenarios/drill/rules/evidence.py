@@ -43,7 +43,10 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 
 
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
-    """Return whether the pins include a relevant line and few irrelevant ones. The limit discourages guessing."""
+    """Return whether a relevant line is pinned, and fewer than `RELEVANT_LINES_COUNTED_MAX` pins are irrelevant.
+
+    Limiting the irrelevant pins discourages guessing.
+    """
     if log.is_v1_script:
         # A script for version 1 can pin only files, so a relevant file is enough.
         return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
@@ -67,7 +70,7 @@ def _is_relevant(log: DrillLog, pin: str) -> bool:
 
 
 def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
-    """Yield the deduction from the `points` that are available for evidence."""
+    """Yield the points lost for missing or weak evidence. `points` is the maximum that evidence can earn."""
     lost = points * (1 - evidence_share(log, pins))
     if not pins:
         yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)

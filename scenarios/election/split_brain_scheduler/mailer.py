@@ -3,12 +3,12 @@
 Runs as the process `mailer` in the split-brain-scheduler incident, in which two schedulers lead during a partition and
 send the same email.
 
-This process does not deduplicate, so a repeated request is sent again. Broken variant: it accepts requests from any
-scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can
-register its token first and then list the sent batches, without racing the old leader.
+This process does not deduplicate, so a repeated request sends the email twice. Broken variant: it accepts requests from
+any scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader
+can register its token first and then list the sent batches, without racing the old leader.
 
 Time is divided into numbered one-second *slots*. A scheduler runs each job in its slot, and sends the job's email as
-several batches. The mailer writes each batch durably to its ledger before it acknowledges or lists the batch.
+several batches. The mailer writes each batch durably to its ledger (a log file) before it acknowledges or lists it.
 
 Settings: `fencing`, read on every request.
 """
@@ -70,7 +70,7 @@ class Mailer:
         return OK, {}
 
     async def list_sent_batches(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Return the numbers of the batches sent so far, by "JOB@SLOT", such as "tick@4"."""
+        """Return the numbers of the batches sent so far, keyed by job and slot, such as "tick@4"."""
         return OK, {"sent": self._sent}
 
     async def send_batch(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -5,7 +5,7 @@ In this incident, a travel booking fails at the hotel and the flight is never re
 Workload: 30 bookings for 18 rooms.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how compensations
-are delivered and retried.
+(the flight refunds) are delivered and retried.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKING_COUNT + 1)]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# Each case overrides some of the incident's broken settings or, with base="canonical", some of its fixed settings.
 METAMORPHIC = (
     MetamorphicCase(
         name="compensation with QoS 0",

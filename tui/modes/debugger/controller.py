@@ -49,7 +49,7 @@ COMMAND_TASK_NAME = "run a debugger command"  # identifies the background task
 
 
 class DebuggerController(Controller):
-    """Dispatches keys to the navigator, the target or the timeline tab, and moves the focus between the panes."""
+    """Handles the keys that move the diagram's selection, run commands, open the timeline tab or move the focus."""
 
     navigator_class = DiagramNavigator
 
@@ -148,7 +148,7 @@ class DebuggerController(Controller):
         return self._timeline
 
     def run_command_at(self, step: int | None, command: str) -> None:
-        """Select the event number `step` (None: the newest), run `command` there and focus its output."""
+        """Select the event numbered `step` (the newest if None), run `command` there and focus its output."""
         if step is None:
             self._navigator.go_to_end()
         else:

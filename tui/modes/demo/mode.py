@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class DemoMode(Mode["DemoController"]):
-    """A presentation of incidents. It runs them through the incidents mode."""
+    """Presents incidents to an audience. Running them is delegated to the incidents mode (`tui.modes.incidents`)."""
 
     name = "demo"
     screens = {"demo": "tui.modes.demo.screen:DemoScreen"}

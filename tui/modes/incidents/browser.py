@@ -1,7 +1,9 @@
 """`IncidentBrowser`: selects incidents, and loads the catalog and the runs that are stored on disk.
 
-An incident is identified by its *slug*, such as "stale-lock-holder". Each has its own `IncidentView`, which is kept
-while another incident is selected.
+An incident is identified by its *slug*, such as "stale-lock-holder". Its *view* (`IncidentView`) is the data that the
+screens show for it, and is kept while another incident is selected. The *catalog* lists all incidents.
+
+An incident has two *variants*: the broken one has the bug, and the fixed one does not. A *pair* is one run of each.
 """
 
 from __future__ import annotations
@@ -202,7 +204,7 @@ class IncidentBrowser:
         return pair
 
     def violation_records(self, variant: str, index: int) -> list[tuple[str, str]]:
-        """Return the location and raw text of each record behind a violation."""
+        """Return the location and raw text of each record that proves violation `index` of `variant`'s run."""
         outcome = self.view.runs[variant].outcome if variant in self.view.runs else None
         if outcome is None or not outcome.violations.evidence:
             return []

@@ -1,4 +1,6 @@
-"""The data that a team drill shows in addition to a single-user drill, such as who is connected and who did what.
+"""The data that is specific to a team drill, such as who is connected and who did what.
+
+A *drill* is an on-call exercise on a failing service. In a team drill, each member joins from a browser.
 
 Each member works on a screen called the *console*. An *overlay* covers the whole console, as the help does.
 
@@ -26,14 +28,14 @@ OBSERVER = Member("observer", Role.OBSERVER)
 
 
 class Participant(msgspec.Struct, frozen=True):
-    """A named member of the team, and whether at least one browser tab is connected with the member's link."""
+    """A named member of the team, and whether the member has at least one browser tab connected."""
 
     member: Member
     is_connected: bool
 
 
 class Activity(msgspec.Struct, frozen=True):
-    """An event in the drill. `at_s` counts from the start of the drill, and `actor` is "" for the service's events."""
+    """An event, `at_s` seconds into the drill. `actor` is "" if no member caused it, as with an alert."""
 
     at_s: float
     actor: str

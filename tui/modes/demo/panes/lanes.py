@@ -1,6 +1,7 @@
-"""The timeline that the demo shows for a run if the incident has no diagram, or if the diagram does not fit.
+"""Draws a compact timeline of an incident's run, for `faultline demo`.
 
-It is a simplified form of the incident timeline. A lane is one horizontal line, with time running from left to right.
+The demo shows this timeline if the incident has no diagram of its own, or if that diagram does not fit.
+A lane is one horizontal line, with time running from left to right.
 Runs that are shown together share one time axis. Each run has:
 - Up to `FAULT_LANES_MAX` lanes for faults. Repetitions of a fault share a lane.
 - Up to `PROCESS_LANES_MAX` lanes for processes, chosen by `_lane_priority`.

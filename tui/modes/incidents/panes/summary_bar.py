@@ -1,7 +1,9 @@
 """Draws the one-line summary below the title of the incident screens.
 
-In the catalog, the line lists the main keys. During a run, it shows one state glyph per process. Afterward, it explains
-the result where possible.
+In the catalog of incidents, the line lists the main keys. During a run, it shows one state glyph per process.
+Afterward, it explains the result where possible.
+
+An incident can have two runs on screen: one of its broken variant, which has the bug, and one of its fixed variant.
 """
 
 from __future__ import annotations
@@ -142,9 +144,10 @@ def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
 
 
 def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Explain why the selected run is inconclusive although it has violations, by listing the events that it lacked.
+    """List the unmet conditions that make the selected run inconclusive, although it has violations.
 
-    This applies only if the user intervened in the run. Otherwise, return no spans.
+    A condition is something that must happen for the run to count. Return no spans unless the user intervened in the
+    run.
     """
     state = ui.mode_state(IncidentState)
     outcome = view.runs[state.variant].outcome if state.variant in view.runs else None

@@ -11,7 +11,7 @@ from tui.shell.painter import Pane
 GOSSIP_PANE = "wave"
 LIVENESS_PANE = "beliefs"
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
-# The heights of the two panes when a small terminal shows only these, stacked one above the other.
+# The heights of the GOSSIP and LIVENESS panes when a small terminal stacks them and hides the other panes.
 GOSSIP_HEIGHT_STACKED = 12
 LIVENESS_HEIGHT_MIN = 5
 

@@ -12,9 +12,9 @@ from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResu
 async def measure_load(
     counter: LoadCounter, pids: Sequence[int], duration_s: float, warm_up_s: float = WARM_UP_S
 ) -> LoadResult:
-    """Let a running load warm up, measure it for `duration_s` seconds, and then stop it from sending.
+    """Let a running load generator warm up, measure for `duration_s` seconds, and then stop the generator.
 
-    The load reports its completed requests to `counter`. `pids` are the server processes, whose CPU time is measured.
+    The generator reports completed requests to `counter`. `pids` are the server processes, whose CPU time is measured.
     """
     await asyncio.sleep(warm_up_s)
     servers_before = total_cpu_s(pids)

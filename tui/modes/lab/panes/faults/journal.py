@@ -1,7 +1,6 @@
-"""The JOURNAL pane: the lab's whole retained event log, with long lines wrapped.
+"""The JOURNAL pane: all retained events of the cluster, with long lines wrapped.
 
-An entry (`LineGroup`) is one event, or several similar events that are shown as one. A reporter is a node that logged
-one of an entry's events.
+An entry (`LineGroup`) is one event, or several similar events that are shown as one.
 """
 
 from __future__ import annotations

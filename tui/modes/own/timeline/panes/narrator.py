@@ -1,4 +1,7 @@
-"""The timeline's narrator for user-supplied nodes: describes the selected row and the keys that apply to it."""
+"""Draws the text that explains the selected row of the timeline (a sequence diagram) for user-supplied nodes.
+
+For a lost message, for example, the text says how it was lost and which key lists the causes.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a description of the selected row, and a key hint below it.
 
-    A pending notice, or the name of a command that is still running, is shown instead of both.
+    A notice, such as why the last key had no effect, replaces both. So does the name of a command that is running.
     """
     row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
