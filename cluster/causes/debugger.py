@@ -67,7 +67,8 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
         text: The output lines.
         reasons: The explanations in `text`, as data.
         matches: The search results in `text`, as data.
-        first_ui_line: The UI displays `text` from this index on, because its sequence diagram shows the earlier lines.
+        first_ui_line: The index of the first line of `text` that the UI displays. The UI's sequence diagram already
+            shows what the earlier lines say.
     """
 
     step: int
@@ -83,7 +84,10 @@ RunT = TypeVar("RunT", bound=DebuggableRun)
 
 
 class ReadOnlyDebugger(Generic[RunT]):
-    """Executes commands on `run`, and tracks the current step. Exports use `write`, which must be atomic."""
+    """Executes commands on `run`, and tracks the current step.
+
+    The `export` command saves files by calling `write`, which must be atomic.
+    """
 
     def __init__(self, run: RunT, write: WriteFile) -> None:
         self.run = run
@@ -282,7 +286,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._build_result(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
-        """Return the claims that answer a `why` command, or [] if the run lacks what the command asks about."""
+        """Return the claims that answer a `why` command, or [] if the run has no such event or message."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()

@@ -77,7 +77,7 @@ def format_loss_cause(cause: str, fault_id: int) -> str:
 
 
 def format_violation(check_name: str, evidence: str) -> str:
-    """Format a violation, such as `'election safety' violated: …`. `check_name` is the invariant's stored name."""
+    """Format a violation, such as `'election safety' violated: …`. `check_name` identifies the invariant."""
     return f"'{display_check(check_name)}' violated: {evidence}"
 
 

@@ -32,7 +32,7 @@ class IndexedHistory:
         indeterminate: The indeterminate mutations, in invocation order.
         observer_indexes: The indexes of the reads and CAS operations, which each require the key to have a given value.
         open_reads: For each successful operation, the indexes of the reads that are in progress when it completes.
-        open_mutations: The same for the successful mutations.
+        open_mutations: Like `open_reads`, but lists the successful mutations that are in progress.
         indeterminate_counts: For each successful operation, how many indeterminate ones are invoked before it ends.
     """
 

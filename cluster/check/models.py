@@ -48,7 +48,10 @@ def has_append(operations: Iterable[Operation]) -> bool:
 def normalize_values(operations: Sequence[Operation], model: str) -> None:
     """Rewrite one key's values in place so that equal values have equal text.
 
-    `model` is a key of `operations.MODELS`. Raise `Malformed` if a key with appends mixes lists and strings.
+    `model` is the data model: "register", "cas-register" or "kv". In "kv", a read of "" can mean that the key is
+    absent.
+
+    Raise `Malformed` if a key with appends mixes lists and strings.
     """
     if has_append(operations):
         _normalize_appended_values(operations)

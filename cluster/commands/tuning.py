@@ -31,8 +31,8 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 # stored files all use this form.
 TuningChange = tuple[str, str]
 
-# When the gossip interval changes, `std_floor_us` becomes this percentage of it, or its default if that is larger.
-# The presets of `--profile` use the same ratio.
+# When the gossip interval changes, `Tuning.std_floor_us` is set to this percentage of the new interval, but never
+# below its default value. The presets of `--profile` use the same ratio.
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3

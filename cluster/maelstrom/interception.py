@@ -59,7 +59,7 @@ class Interceptor:
         self._exempt: set[int] = set()  # delayed by an operator, and so not intercepted again
 
     def execute(self, command: user_nodes.Interception) -> str:
-        """Run a command other than `send`, and describe the result."""
+        """Run a command, and describe the result. The caller must handle `send`, which injects a new message."""
         match command:
             case user_nodes.Hold() | user_nodes.Break():
                 return self._add_rule(command)

@@ -78,7 +78,7 @@ class Node:
         self._transport: Transport | None = None
 
     async def run(self) -> int:
-        """Run until `end`, a failure or cancellation, then release all resources. Return the exit code."""
+        """Run until `end()` is called, the node fails or the task is cancelled. Clean up, and return the exit code."""
         try:
             await self.start()
             async with asyncio.TaskGroup() as tasks:
@@ -214,7 +214,7 @@ class Node:
             self._driver.inbox.add_operator_command(message.verb, message.argument, message.request)
 
     def _set_plan(self, plan: FaultPlan) -> None:
-        """Store the newest fault plan. A plan that arrives during startup is applied when the driver starts."""
+        """Store the newest plan of faults to inject. During startup, it is applied only once the driver starts."""
         if plan.version >= self._plan.version:
             self._plan = plan
         if self._driver is not None and self._driver.started:

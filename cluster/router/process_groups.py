@@ -18,8 +18,8 @@ from cluster.runtime.process_tree import find_trees
 
 # Listing all processes and reading their usage takes milliseconds, which delays the router's other work.
 USAGE_INTERVAL_US: Final[Micros] = 2 * SECOND
-# The states in which a process is not idle. "Stopped" is included because activity is measured just after the `step`
-# command resumes a node, when the SIGCONT may not have arrived yet.
+# The states in which a process is not idle. "Stopped" is included because activity is measured just after a frozen
+# node is resumed to handle one message (the `step` command). At that point, the SIGCONT may not have arrived yet.
 _BUSY_STATES = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP, psutil.STATUS_STOPPED)
 
 

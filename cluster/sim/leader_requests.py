@@ -5,7 +5,7 @@ Each such command becomes a *request*, which stays open and is retried until it 
 Invariants:
 - As in a live lab, membership changes run one at a time, in the order in which they were requested.
 - The first attempt is made at once, and only a retry schedules a callback. A request that the leader accepts
-  immediately therefore adds no step to the run.
+  immediately therefore adds no event to the simulation.
 """
 
 from __future__ import annotations
@@ -44,7 +44,10 @@ class _OpenRequest:
 
 
 class LeaderRequests:
-    """The open requests to the leader, with their retries. Call `update` whenever the cluster view has changed."""
+    """The open requests to the leader, with their retries.
+
+    `view` returns the current state of the cluster. Call `update` whenever that state has changed.
+    """
 
     def __init__(self, world: World, view: Callable[[], ClusterView]) -> None:
         self._world = world

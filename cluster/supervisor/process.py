@@ -1,8 +1,10 @@
 """The supervisor process: sets up one lab, runs it and shuts it down.
 
-The *UI process* starts the supervisor. Dashboards and scripts then attach to the lab; one that can run commands is an
-*operator*. Before the first operator attaches, the lab ends if the UI process exits. Afterwards, it ends when the last
-operator detaches, unless the lab is *kept* (`--keep`).
+The *UI process* starts the supervisor. Clients, such as dashboards and scripts, then attach to the lab. An *operator*
+is a client that can run commands.
+
+Until the first operator attaches, the lab ends if the UI process exits. From then on, the lab ends when the last
+operator detaches, unless it is *kept* (`--keep`).
 
 Invariants:
 - The zygote, which forks the nodes and workload clients, is forked before this process has an event loop or a thread.

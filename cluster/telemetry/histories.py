@@ -14,7 +14,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.history_line import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
-# A client takes a new process number after each `info`, and a new range of numbers after each restart.
+# A client takes a new process number after each `info`, because that operation may still be in progress. After each
+# restart, the client takes a new range of this many numbers.
 _PROCESSES_PER_INCARNATION = 100_000
 _CLIENTS_MAX = 100
 # Display text for `Reply.error` values, which histories store unchanged.
@@ -45,7 +46,7 @@ def client_of_process(process: int) -> str:
 
 
 def invocation_value(operation: Operation) -> Value:
-    """Return the `value` of the operation's invocation record."""
+    """Return the invocation record's `value`: `(new,)` for a put, `(expected, new)` for a CAS, otherwise `()`."""
     if isinstance(operation, Put):
         return (operation.value,)
     if isinstance(operation, Cas):

@@ -51,7 +51,7 @@ class TuningReport:
         self.periods.append(_PeriodCounts(period, began_lab_us))
 
     def record_suspicion(self, suspicion: ClassifiedSuspicion) -> None:
-        """Count a suspicion, which `suspicion` classifies as false or correct, in the period in which it was raised."""
+        """Count a false suspicion or a detection in the period in which the suspicion began."""
         # The suspicion may arrive here after the next period has started.
         counts = next((item for item in reversed(self.periods.items) if item.period.since_us <= suspicion.at_us), None)
         if counts is None or (counts.ended_us is not None and counts.ended_us <= suspicion.at_us):

@@ -47,6 +47,8 @@ def list_alerts(
 class AlertMonitor:
     """Evaluates the alert rules during each batch, and calls `on_alert` for each alert that fires.
 
+    `scale` is the run's time scale: the factor by which the durations in `spec` are multiplied.
+
     For each batch, call:
 
     1. `reset`, before the service starts.

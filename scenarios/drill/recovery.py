@@ -1,6 +1,9 @@
-"""Decides from the results of a drill's batches (workload runs) whether the service has recovered.
+"""Decides whether the service in an on-call drill has recovered.
 
-The service has recovered if its last `RECOVERY_BATCHES` batches were clean (see `BatchResult.clean`).
+A drill runs the service's workload repeatedly, and each run is a *batch*. A batch is *clean* if it had no violations
+and completed enough work. The service has recovered if its last `RECOVERY_BATCHES` batches were clean.
+
+`affected_batches` are the batches since the incident began, oldest first.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """A payment service process: charges and refunds in SQLite, with a ledger, optional fencing and idempotency keys.
 
+The *ledger* is an append-only file with one record per charge or refund. It is checked for violations after the run.
+
 Process arguments, which all configure idempotency keys and are optional:
     remembers: The name of the setting that turns the keys on and off, such as "idempotency". Without it, they are off.
     store: Where the result for each key is stored. Required with `remembers`.
@@ -17,7 +19,8 @@ Settings, read on every request:
     fencing: "on" rejects a request with a stale fencing token (see `fence.py`).
     fingerprint: "on" rejects a request that reuses the key of a different request (see `idempotency.py`).
 
-The failpoints are `payd.in_flight` (before the transaction) and `payd.committed` (before the response).
+Faults can be injected at two failpoints: `payd.in_flight` (before the transaction) and `payd.committed` (before the
+response).
 
 Invariants:
 - Every request is executed, including duplicates, unless fencing or an idempotency key prevents it.

@@ -1,12 +1,12 @@
-"""An observer process that copies the on-disk data of ring store nodes to its ledger, for the oracle to check.
+"""An observer process that dumps the on-disk data of ring store nodes, so that it can be checked after the run.
 
 The ring store is the built-in Cassandra-style database. Its files are read directly, because a query could trigger read
 repair and change the state being observed.
 
 Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. The backend must be named `db`.
 
-For each node, the ledger gets one `removal` record per peer that the node removed from the ring, and one dump record
-(of kind `held`) that contains:
+The output goes to this process's *ledger*, an append-only file of records. For each node, the ledger gets one `removal`
+record per peer that the node removed from the ring. It also gets one `held` record, the dump, which contains:
     cells: A list of `[key, column, write timestamp, value]`.
     from_ns: When reading began. Writes acknowledged later may be missing.
     fields: How many data items the cells hold in total. The lww-lost-update incident compares this with the number of

@@ -1,7 +1,9 @@
 """Writes trace files for servers that cannot write their own, in the format that incident processes use.
 
-A trace holds the events that a process reports about itself. Oracles use it to check that a run exercised the failure,
-and the dashboard displays it. A trace is never used as evidence of a violation.
+A trace holds the events that a process reports about itself. The incident's checker (its oracle) uses the
+trace to confirm that a run exercised the failure, and the dashboard displays it.
+
+A trace is never used as evidence of a violation.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ The demo asks the audience a question, and then runs the incident's broken and f
 one number in large digits (the *headline number*) and a caption that explains what is happening.
 
     [demo]
-    headline = "A worker pauses while it holds ten locks."      # the summary
+    headline = "A worker pauses while it holds ten locks."      # a summary, not the headline number
     question = "How many customers pay twice?"
     correct = "all ten"
     wrong = ["none", "one"]
@@ -20,8 +20,8 @@ one number in large digits (the *headline number*) and a caption that explains w
 Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
 list the captions in chronological order.
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `column`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+In a spec, write the key that the class docstring gives, as in "(key `correct`)", or else the attribute's name. Some
+fields have an older key in `name=`, such as "right" for `correct`. `scenarios.spec.aliases` keeps both keys valid.
 """
 
 from __future__ import annotations

@@ -3,8 +3,9 @@
 A *pack* is an incident that is not built in, and its `[drill]` table configures the on-call exercise. Validating the
 spec cannot show which kinds of record the processes write, or how much work the fixed variant completes.
 
-A *source* selects records by folder, kind and optionally process, as in `ledger/payd:charged`. The drill's alerts,
-metrics and evidence rules name the sources that they read.
+Processes write their records to three folders: `ledger`, `history` and `trace`. A *source* selects records. For
+example, `ledger/payd:charged` selects the `charged` records that the process `payd` wrote to `ledger`. The drill's
+alerts, metrics and evidence rules name the sources that they read.
 """
 
 from __future__ import annotations

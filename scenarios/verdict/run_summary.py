@@ -47,7 +47,7 @@ def format_run(outcome: Outcome) -> str:
 
 
 def format_pair(pair: PairResult) -> str:
-    """Format both runs of a pair, followed by one line that compares them."""
+    """Format the runs of an incident's broken and fixed variants, followed by one line that compares them."""
     lines = [format_run(pair.broken), format_run(pair.fixed)]
     verdicts = pair.broken.verdict, pair.fixed.verdict
     if pair.reason:
@@ -59,7 +59,10 @@ def format_pair(pair: PairResult) -> str:
 
 
 def format_cases(cases: Iterable[CaseResult]) -> str:
-    """Format the actual and expected verdict of each metamorphic case."""
+    """Format the actual and expected verdict of each case.
+
+    A *case* reruns an incident with other settings, and states the verdict that it expects.
+    """
     lines = []
     for case in cases:
         expected = case.expect + (

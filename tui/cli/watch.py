@@ -1,4 +1,4 @@
-"""Shows an incident run in the dashboard, without a lab, for `run --watch` and `replay DIRECTORY`."""
+"""Opens the dashboard on an incident run, for `run --watch` and `replay DIRECTORY`. No lab cluster is started."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, ascii_only: bool) -> int:
     """Start a run, and show it until the user quits.
 
-    The user can start more runs from the dashboard. The exit code summarizes the latest run of each variant, and is 0
-    if no run was started.
+    The user can start more runs from the dashboard. The exit code summarizes the latest runs of the incident's broken
+    and fixed variants. It is 0 if no run was started.
     """
     from tui.cli.dashboard import require_terminal
 

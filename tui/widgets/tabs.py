@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from tui.state import Span, UiState
 
-# Minimum title bar widths, in cells, for a label on every tab and for wider spacing.
-LABELLED_WIDTH_MIN = 120
-_SPACED_WIDTH_MIN = 160
+LABELLED_WIDTH_MIN = 120  # in a title bar at least this wide, every tab has a label
+_SPACED_WIDTH_MIN = 160  # in a title bar at least this wide, the tabs are two spaces apart instead of one
 
 
 def tab_spans(ui: UiState, width: int = 0) -> list[Span]:

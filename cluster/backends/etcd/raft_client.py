@@ -1,8 +1,11 @@
-"""The `Kv` client for the built-in Raft group, with URLs of the form `raft://:SECRET@127.0.0.1:PORT/NODE`.
+"""A key-value client for faultline's built-in Raft cluster. It implements `Kv`, an etcd-style interface.
+
+Each node is addressed by a URL of the form `raft://:SECRET@127.0.0.1:PORT/NODE`.
 
 Invariants:
-- A write that no node accepted is retried until the timeout. One that was sent but got no response is never retried.
-- A read is retried even if its outcome is unknown.
+- A write that no node accepted is retried until the timeout.
+- A write that was sent but got no response is never retried, because it could take effect twice.
+- A read is retried even if its outcome is unknown, because it has no effect.
 """
 
 from __future__ import annotations

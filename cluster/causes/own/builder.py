@@ -45,7 +45,8 @@ ROLE_TURN_KIND: Final = "(role)"  # the turn changes a node's role
 # Placeholders for the type of a message.
 NO_TYPE: Final = "(no type)"  # for a message without a type
 OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
-# A message type is routine, like a heartbeat, at a rate of at least this many messages per node in `ROUTINE_WINDOW_US`.
+# The debugger's sequence diagram collapses *routine traffic*, such as heartbeats. A message type is routine if at least
+# this many messages of that type per node were sent within `ROUTINE_WINDOW_US`.
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
@@ -107,7 +108,7 @@ class TraceBuilder:
         self._add_send_turn(records[0].sent_us, messages, is_edit=False)
 
     def _add_send_turn(self, host_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
-        """Add a turn that sends `messages`. With `is_edit`, it resends a message whose body an operator has edited."""
+        """Add a turn that sends `messages`. With `is_edit`, it resends a message whose body the user has edited."""
         step, at_us = self._next_step(host_us)
         sender = self._register_participant(messages[0].record.sender)
         kind = self._register_kind(messages[0].record)
@@ -128,7 +129,7 @@ class TraceBuilder:
         )
 
     def add_message_update(self, record: MessageRecord) -> None:
-        """Add what is new about a message: an operator's edit of its body, its delivery or its loss."""
+        """Add what is new about a message: an edit of its body by the user, its delivery or its loss."""
         traced = self.trace.find_message(record.id)
         if traced is None:
             # The router logged only the delivery or the loss, so add the turn that sent the message first.
@@ -158,7 +159,7 @@ class TraceBuilder:
         self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, cause, fault))
 
     def _register_participant(self, name: str) -> str:
-        """Add a sender or receiver to `participants`, and return its name there. All clients share one name."""
+        """Register a sender or receiver, and return its name in the trace. All clients share one name."""
         participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else ALL_CLIENTS
         self.participants.add(participant)
         return participant

@@ -1,5 +1,8 @@
 """Counts the voters that have *synced* a Raft log entry: written it durably to disk.
 
+The evidence is the debugger's trace, a sequence of numbered steps. Only the steps up to and including `until_step` are
+considered.
+
 An entry is identified by index and term. Term 0 means unknown, as for an entry that was appended before tracing began.
 """
 
@@ -38,7 +41,7 @@ def count_quorum(
 
 
 def holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
-    """Check whether `node` still has the entry on disk after `until_step`."""
+    """Check whether `node` still has the entry on disk as of `until_step`. Return None if that is unknown."""
     if trace.gap_at(node, until_step) is not None:
         return None
     state = trace.protocol_index(LogReplay).state_at(node, until_step)
@@ -46,7 +49,10 @@ def holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_ste
 
 
 def has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
-    """Check whether `node` synced the entry by `until_step`, even if it has lost the entry since."""
+    """Check whether `node` synced the entry by `until_step`, even if it has lost the entry since.
+
+    Return None if that is unknown.
+    """
     if first_synced_step(trace, node, index, term, until_step) is not None:
         return True
     created = creation_step(trace, index, term, until_step)

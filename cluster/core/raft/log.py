@@ -174,7 +174,10 @@ class Log:
         return self._entries[first - self.first_index : last + 1 - self.first_index]
 
     def next_batch(self, first: int) -> tuple[Entry, ...]:
-        """Return as many entries from `first` as fit in one AppendEntries, and at least one if any exists."""
+        """Return the entries for one AppendEntries, starting at index `first`: as many as fit.
+
+        An entry that exceeds the size limit on its own is still returned.
+        """
         start = first - self.first_index
         chunk = self._entries[start : start + APPEND_ENTRIES_MAX]
         sizes = list(accumulate(map(len, map(_get_data, chunk))))

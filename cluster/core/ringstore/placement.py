@@ -72,7 +72,7 @@ class Placement:
         return bisect_left(self._ends, token_of(key)) % len(self._ends) if self._ends else 0
 
     def span(self, number: int) -> tuple[int, int]:
-        """Return the token bounds (after, end] of a range."""
+        """Return the bounds `(after, end)` of a range. The range excludes the token `after` and includes `end`."""
         return self._ends[number - 1], self._ends[number]
 
     def range_with_span(self, after: int, end: int) -> int | None:

@@ -1,4 +1,7 @@
-"""Reads the output of the server and adapter processes into their log files."""
+"""Saves the output of user-supplied servers and their adapters in log files.
+
+An *adapter* is a user-supplied program that translates workload requests for one server.
+"""
 
 from __future__ import annotations
 

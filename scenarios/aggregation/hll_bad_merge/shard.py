@@ -13,8 +13,10 @@ one seed and one precision.
 Process args:
     number: The shard number, 1 to 10.
     precision: "14" for all shards, or "mixed", in which the first two shards use 13.
-    seed: Which hash function to use: a local one with a "per_shard" or a "common" seed, or that of "redis", in which
-        case the sketch is also stored in Redis (PFADD).
+    seed: How users are hashed.
+        - "per_shard": Locally, with a different seed on each shard.
+        - "common": Locally, with the same seed on all shards.
+        - "redis": By Redis (PFADD), which also stores the sketch.
     look_ms: The interval between trace events that describe the sketch.
 """
 

@@ -6,7 +6,7 @@ Two regions, Europe and America, update user profiles in two rounds. In round 1,
 profile concurrently. In round 2, America and then Europe update the email address. The process `noon` dumps the disks
 after round 1, and `night` after round 2.
 
-Violations, by their stored rule names:
+Violations:
 - lost_field: an acknowledged update of round 1 is not the newest value in the first dump.
 - lost_later_write: Europe's acknowledged update of round 2 is not the newest value in the second dump.
 

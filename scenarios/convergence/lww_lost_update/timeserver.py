@@ -1,7 +1,7 @@
-"""A minimal NTP-style time server and its client. The fixed variant uses them to correct clock skew.
+"""A minimal NTP-style time server and its client.
 
 Runs as the process `timed` in the lww-lost-update incident, in which last-write-wins conflict resolution drops profile
-updates.
+updates. The incident's fixed variant uses the server to correct clock skew.
 
 The client assumes that the server read its clock halfway between the request and the response.
 """

@@ -37,7 +37,10 @@ UPDATE_POINTS = 3  # for posting status updates often enough
 
 
 def measure_response_times(log: DrillLog) -> ResponseTimes:
-    """Measure the time of each response from the page. The diagnosis is timed from the acknowledgement, if any."""
+    """Measure how long after the page the trainee made each response.
+
+    The exception is the diagnosis, which is timed from the acknowledgement if there was one.
+    """
     start_s = response_start_s(log)
 
     def elapsed(at_s: float | None, from_s: float = start_s) -> float | None:

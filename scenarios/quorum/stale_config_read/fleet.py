@@ -10,8 +10,10 @@ Broken variant: a service uses a serializable read, which kv5 serves from its st
 linearizable read.
 
 Process args:
-    services: The workload. Each item has `service` (its name), `member` (the number of the member in its rack) and
-        `told` (the minimum version that the service was deployed with).
+    services: The services to start. Each item has these keys:
+        - `service`: The service's name.
+        - `member`: The store member in the service's rack, such as 5 for kv5.
+        - `told`: The minimum configuration version that the service was deployed with.
     from_ms, every_ms: The time of the first start and the interval between starts.
     timeout_ms: The read timeout.
 

@@ -1,7 +1,7 @@
 """Handles the keys and commands of the two incident screens: the catalog of incidents, and the run screen.
 
-The run screen shows one run of each variant of the selected incident, broken and fixed. Commands go to the run of the
-selected variant.
+An incident has two *variants*: broken, which has the bug, and fixed. The run screen shows one run of each variant of
+the selected incident. Commands go to the run of the selected variant.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -71,7 +71,7 @@ class IncidentController(Controller):
 
     @cached_property
     def runs(self) -> IncidentRuns:
-        """Loads and runs incidents. It is created on first use, because importing it would slow down startup."""
+        """The incident loader and runner. It is created on first use, because its import would slow down startup."""
         from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
         return IncidentRuns(
@@ -295,7 +295,7 @@ class IncidentController(Controller):
         self._dashboard.run_in_background(self.runs.load_stored_runs(self._state.slug), "look")
 
     def _step_through(self, field: str, choices: tuple[str, ...], offset: int) -> None:
-        """Move the selection that the `IncidentState` attribute `field` holds by `offset` places within `choices`."""
+        """Move a selection by `offset` places in `choices`. `field` names the selection in `IncidentState`."""
         current = getattr(self._state, field)
         if choices:
             index = choices.index(current) + offset if current in choices else 0

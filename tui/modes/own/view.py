@@ -1,4 +1,7 @@
-"""Derives each node's role and the run's verdict from the cluster view, for the user's programs in `faultline own`."""
+"""Derives each node's role and the run's verdict for `faultline own`, which runs the user's programs as nodes.
+
+The input is a `ClusterView`, the dashboard's snapshot of the cluster's state.
+"""
 
 from __future__ import annotations
 

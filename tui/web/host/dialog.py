@@ -73,7 +73,7 @@ class LinksDialog(Overlay, PrivateScreen):
             self._handle_link_key(event.key, is_confirmed=is_confirmed)
 
     def _handle_link_key(self, key: str, *, is_confirmed: bool) -> None:
-        """Copy, replace or revoke the link. `is_confirmed` is true if `key` answers the request to press it again."""
+        """Copy, replace or revoke the link. `is_confirmed` is true on the second press of x or r in a row."""
         link = self._link
         if key in ("y", "Y"):
             self._copy_link(link.url)

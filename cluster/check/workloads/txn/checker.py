@@ -37,8 +37,9 @@ from cluster.check.workloads.txn.schedule import search_finds_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# A `Model` lists only the cycle types that it prohibits. It prohibits an anomaly if it lists the type given here: for
-# example, a model that prohibits G1c also prohibits G1a. Every model prohibits the anomalies that are not in the table.
+# A consistency `Model` lists only cycle types as prohibited, so this table maps each anomaly to a cycle type. For
+# example, G1a maps to G1c: a model that prohibits G1c also prohibits G1a.
+# Every model prohibits the anomalies that are not in the table.
 _CYCLE_TYPE_BY_ANOMALY = {
     "G1a": "G1c",
     "G1b": "G1c",
@@ -59,7 +60,7 @@ def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str
 
 
 def _cycle_type_of(anomaly: Anomaly) -> str:
-    """Look up `anomaly` in `_CYCLE_TYPE_BY_ANOMALY`. The default is the cycle type that every model prohibits."""
+    """Return the cycle type that a model must list in order to prohibit `anomaly`."""
     return _CYCLE_TYPE_BY_ANOMALY.get(anomaly.name, CYCLES[0])
 
 

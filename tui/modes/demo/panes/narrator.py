@@ -57,7 +57,7 @@ def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
 
 
 def _describe_run(view: IncidentView, variant: str) -> Sentence:
-    """Describe one run: the spec's caption if one applies, else its progress or its verdict."""
+    """Describe one run, with a caption from the incident spec if one applies, or else by its progress or verdict."""
     run = view.runs.get(variant)
     if variant in view.queued_variants:
         return (

@@ -50,7 +50,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def hide_runs_during_restart(view: IncidentView, ui: UiState) -> IncidentView:
-    """Remove the runs from the view while the demo is stopping them, so that no partial result is displayed."""
+    """Return the view without its runs while the demo stops them for a restart, to hide their partial results."""
     return replace(view, runs={}) if ui.mode_state(DemoState).are_results_hidden else view
 
 

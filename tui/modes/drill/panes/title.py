@@ -1,4 +1,4 @@
-"""The drill's title bar. It names the incident only in the debrief.
+"""The title bar of an on-call drill. It hides the incident's name until the debrief at the end of the drill.
 
 It shows the state of the page (the alert sent to the trainee), the declared severity, the age of the last status
 update, the number of the batch (one run of the workload) and the difficulty level.

@@ -91,8 +91,10 @@ def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = F
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     """Return a priority by process name, which decides the lanes to show if not all fit.
 
-    Priority 0, the highest, is for a process whose row in the run's table has a value that the incident spec rates as
-    bad. Priority 1 is for any other process that `has_events`. The remaining processes get no entry.
+    - 0 (highest): The run's results table shows a bad value for the process. The incident spec defines what is bad.
+    - 1: Any other process for which `has_events` is true.
+
+    The remaining processes get no entry.
     """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (

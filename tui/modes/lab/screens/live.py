@@ -16,9 +16,9 @@ from tui.state import UiState
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
 EVENTS_HEIGHT_MIN = 6
 PHI_WIDTH_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
-# Minimum heights of the gossip summary (the "spread" pane) with its border: normally, and while a partition with more
-# than two sides makes the node table taller.
+# The minimum height of the gossip summary (the pane with the ID "spread"), including its border.
 GOSSIP_SUMMARY_HEIGHT_MIN = 6
+# The minimum that applies instead while a partition with more than two sides makes the node table taller.
 GOSSIP_SUMMARY_HEIGHT_REDUCED = 4
 GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN = 112  # a narrower terminal omits the gossip summary
 
@@ -113,8 +113,8 @@ class LiveScreen(LabScreen):
 def _phi_pane_width(node_count: int, screen_width: int) -> int:
     """Return the width of the pane with the matrix of suspicion levels (φ).
 
-    The pane is sized to show numbers if the screen is wide enough. Otherwise each node gets two cells, or one cell in a
-    cluster of more than 16 nodes.
+    If the screen is wide enough, the pane has room for numbers. Otherwise each node's column is two characters wide.
+    With more than 16 nodes, each column is always one character wide.
     """
     max_width = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
     widths = (6 * node_count + 8, 4 * node_count + 8, 2 * node_count + 12) if node_count <= 16 else (node_count + 10,)

@@ -1,7 +1,7 @@
 """A minimal gRPC load generator, with which `bench raft` measures etcd for comparison with faultline.
 
-It keeps a fixed number of put calls in flight over one HTTP/2 connection. For example, 64 calls in flight are 64
-*slots*, each of which starts its next call as soon as its previous one ends.
+It keeps a fixed number of put calls in flight over one HTTP/2 connection. Each call occupies a *slot*, and a slot
+starts its next call as soon as the previous one ends.
 
 A general-purpose gRPC client uses more CPU per call than etcd does. To use less, this one encodes its requests in
 advance, and parses responses only far enough to detect the end of a call (RFC 9113 §4–6).
