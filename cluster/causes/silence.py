@@ -31,7 +31,7 @@ class Undelivered(msgspec.Struct, frozen=True):
     Attributes:
         lost: The lost messages grouped by cause, each group with the step of its first loss.
         pending: The ids of the messages that were still in flight.
-        gaps: The gaps in the trace that hide what happened to the other messages.
+        gaps: The gaps in the trace that make it unknown whether some messages arrived.
     """
 
     lost: list[tuple[int, Losses]]
@@ -55,7 +55,7 @@ def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], u
 
 
 def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int) -> list[Claim]:
-    """Return a claim for each of `nodes` that has a gap between the two steps. It reports the node's newest gap."""
+    """Return one claim for each of `nodes` that has a gap between the two steps, describing its newest gap."""
     return [
         build_gap_claim(gap, until_step)
         for node in nodes
@@ -134,8 +134,8 @@ def faults_on(
 def _released_targets(event: object) -> list[tuple[str, NodeId]]:
     """Return the (fault kind, node) pairs that no longer apply after `event`.
 
-    For example, a process that comes up is no longer crashed or paused. A fault that has several target nodes may still
-    affect the others.
+    For example, when n1 comes up, the result is `[("crash", "n1"), ("pause", "n1")]`. A fault that paused both n1 and
+    n2 still applies to n2.
     """
     if isinstance(event, ProcessChanged) and event.state == "up":
         return [("crash", event.node), ("pause", event.node)]

@@ -23,7 +23,7 @@ class ReasonKind(StrEnum):
 
     # No operation wrote the value.
     NEVER_WRITTEN = "unwritten"
-    # Only failed writes of the value began before the culprit returned. `Reason.operation` is the last of them.
+    # Writes of the value began before the culprit returned, but all of them failed. `Reason.operation` is the last one.
     WRITE_FAILED = "failed"
     # All writes of the value began after the culprit returned. `Reason.operation` is the first of them.
     WRITTEN_LATER = "later"

@@ -16,7 +16,8 @@ from cluster.core.types import Micros
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024
 TYPE_CHARS_MAX: Final = 64
-# The maximum nesting depth of a body that a service or a checker reads, because they process bodies recursively.
+# The maximum nesting depth of a body that is read by a checker or by a Maelstrom service such as lin-kv. The limit is
+# needed because they process bodies recursively.
 NESTING_MAX: Final = 100
 _QUOTED_CHARS_MAX = 80
 
@@ -48,13 +49,13 @@ class _RawEnvelope(msgspec.Struct, gc=False):
 
 
 class Message(msgspec.Struct, gc=False, eq=False):
-    """A message inside the router.
+    """A message inside the router, the process that relays messages between nodes.
 
     Attributes:
         line: The JSON text, without the newline.
         sender: The process that wrote the line. Link faults are selected by this field, because a node can forge `src`.
         type: The body's type, or "" if it has none.
-        due_us: The lab time of the delivery.
+        due_us: When to deliver the message, on the cluster's shared clock.
         fault: The ID of the fault that delayed or dropped the message, or 0.
         is_logged: Whether the message log, which is rate-limited, has recorded the message.
         is_manual: Whether an operator's command created the message or acted on it.

@@ -3,7 +3,7 @@
 Invariants:
 - The damaged files are kept under another name.
 - The new log is complete before the damaged one is moved away. If the process crashes before the new log is moved into
-  place, `SegmentedLog` moves it at the next start. A crash therefore never leaves the node without a log.
+  place, `SegmentedLog` finishes the move at the next start. A crash therefore never leaves the node without a log.
 - The new log's term is one higher than the last readable term, because the node's last vote may have been lost.
 """
 

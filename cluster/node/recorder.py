@@ -41,7 +41,8 @@ class NodeTurnRecorder:
 
         Args:
             now: The node's own time, which includes injected skew and drift.
-            first_turn_kind: The label of that report: `START` for a new process, `TRACE_STARTED` for a running one.
+            first_turn_kind: The label of the first report: `START` for a new process, `TRACE_STARTED` for a running
+                one.
         """
         self.replica = replica
         self.transport = transport

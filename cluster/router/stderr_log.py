@@ -1,4 +1,4 @@
-"""Saves the nodes' stderr to their log files, and reports its lines up to a rate limit."""
+"""Saves the nodes' stderr to their log files, and also reports the lines as events, up to a rate limit."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Final
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
-LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # then NODE.log becomes NODE.log.1
+LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
 LINES_PER_S_MAX: Final = 1_000  # per node
 _BATCH_LINES_MAX = 500
 

@@ -1,4 +1,4 @@
-"""Executes debugger commands on a running lab instead of a simulation.
+"""Executes debugger commands on a running lab (a local cluster of real processes) instead of a simulation.
 
 The lab is frozen between commands, so inspecting it causes no election or timeout. For example, `to VoteResponse`
 resumes the lab until a node is about to handle a `VoteResponse`, and then freezes it again. That message is now *held*,
@@ -54,8 +54,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute_live(line)`.
 
     Args:
-        write: Writes the output file of a command that saves one.
-        for_us: The longest time for which a command lets the cluster run if nothing stops it.
+        write: The function with which commands save files.
+        for_us: The time limit of a command that resumes the lab, such as `to`.
 
     Attributes:
         view: The current state of the lab.

@@ -38,7 +38,10 @@ _UNSUPPORTED_REASONS = {
 
 
 def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLine]:
-    """Parse a script. Raise `UsageError`, listing the lines by position, if any of them cannot be simulated."""
+    """Parse a script. Raise a `UsageError` that lists the lines that cannot be simulated, if there are any.
+
+    `name` is the script's name in error messages.
+    """
     lines = parse_script_lines(text, name, nodes)
     in_file_order = sorted(lines, key=lambda line: line.number)
     reject_bad_lines(

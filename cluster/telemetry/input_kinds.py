@@ -87,7 +87,8 @@ TUNE = "tune"  # the settings changed
 
 TRACE_STARTED = "record"  # tracing was turned on while the node was running
 
-# Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
+# Maps a message class to its usual kind and its alternative kind. The alternative applies to pre-votes, heartbeats and
+# the responses to them.
 _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
     RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),

@@ -31,8 +31,8 @@ from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, Observ
 Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport  # an event that a node emits during a turn
 
-# The node fields whose changes a turn records, with their values before the first turn. The `_us` fields are on the
-# clock that all nodes share, without the node's injected clock skew.
+# The node fields whose changes a turn records, with their values before the first turn. Times, such as
+# `election_due_us`, are on the clock that all nodes share, without the node's injected clock skew.
 _INITIAL_VALUE_BY_FIELD: Final[dict[str, Value]] = {
     "role": "follower",
     "term": 0,
@@ -118,8 +118,8 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     Attributes:
         input_kind: A constant of `input_kinds`, such as `REQUEST_VOTE` or `TIMER`.
         trigger: The ID of the message, timer, disk write or request that the node handled.
-        writes: The tokens of the disk writes that the node started. The node chooses them, and a later `DISK` input
-            carries the token of the last completed write.
+        writes: One token for each disk write that the node started. A token is a number that the node chooses. A later
+            `DISK` input carries the token of the last completed write.
         reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
     """
 

@@ -6,14 +6,14 @@ import msgspec
 
 from scenarios.drill.ground_truth import GroundTruth
 
-SERVED_MIN = 0.9  # the share of its expected work that a clean batch must complete
+SERVED_MIN = 0.9  # a batch is `clean` only if it completes at least this share of the expected work
 
 
 class BatchResult(msgspec.Struct, frozen=True):
     """The result of a completed batch. Times are seconds since the drill started.
 
     Attributes:
-        affected: The incident affected the batch; false for a baseline batch.
+        affected: Whether the incident affected the batch. False for a baseline batch, which shows the healthy service.
         settings: The settings that the batch ran with.
         evidence_files: Prefixes of the log files that show the root cause.
         served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
@@ -46,7 +46,7 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def has_no_violations(self) -> bool:
-        """Whether the oracle found nothing wrong, however little work the batch completed."""
+        """Whether the incident's checker found nothing wrong, however little work the batch completed."""
         # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
         # at all.
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)

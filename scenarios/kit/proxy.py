@@ -17,7 +17,7 @@ Process arguments:
 
 Invariants:
 - A partition is a black hole: nothing is forwarded and neither end gets an error. Only a reset closes connections.
-- Buffers are bounded by pausing reads.
+- Buffers are bounded: the proxy stops reading from a sender while the buffer is full.
 - New rules are acknowledged only after they have taken effect.
 """
 

@@ -6,8 +6,9 @@ searches the records, which the trainee reads as logs, for violations of rules s
 
 An `expression` attribute computes a number from the records (`scenarios.spec.expressions`).
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `alert`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+In the TOML file, users write the attribute's name, unless its description gives another key, as in "(key `alert`)".
+If a field's `name=` differs from the key that users write, `name=` is an older spelling that is still accepted
+(see `scenarios.spec.aliases`).
 """
 
 from __future__ import annotations
@@ -64,7 +65,11 @@ class BusinessMetric(SpecTable, frozen=True, kw_only=True):
 
 
 class ServiceOverview(SpecTable, frozen=True, kw_only=True):
-    """The `[drill.service]` table: what the trainee knows about the service before the incident."""
+    """The `[drill.service]` table: what the trainee knows about the service before the incident.
+
+    Attributes:
+        components (key `component`): The entries of the service overview.
+    """
 
     name: str
     summary: str = ""
@@ -80,7 +85,8 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
     Attributes:
         one, many: The unit in the singular and in the plural.
         rule: Count only the violations of this rule.
-        distinct: Count violations only once if their first subject, such as an order ID, is the same.
+        distinct: Count several violations about the same item, such as one order, as one. The item is the first entry
+            of a violation's `subjects`.
         oracle_metric: The name of a number that the oracle reports, to use as the impact.
         expression: A metric expression to use as the impact.
     """
@@ -110,8 +116,8 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
 
     The service:
         service: What the trainee knows about the service in advance.
-        baseline_variant (key `baseline`): The variant that runs while the service is still healthy. With "cured", which
-            a spec writes as "fixed", the incident starts with a switch to the broken settings.
+        baseline_variant (key `baseline`): The settings with which the service runs before the incident: "broken" or
+            "fixed" (stored as "cured"). With "fixed", the incident starts with a switch to the broken settings.
         served: The measure of useful work. Without it, a batch with no violations is healthy even if it did no work.
 
     The page:
@@ -126,7 +132,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
 
     The evidence, which is the log lines that the trainee pins to support a diagnosis:
         accepts_cited_records (key `cited_evidence`): Whether the records that prove a violation count as evidence.
-        evidence_rules (key `evidence`): Select further records that count.
+        evidence_rules (key `evidence`): Rules that select further records as evidence.
         evidence_logs: Prefixes of the log files that show the root cause, such as "trace/kv" for kv1, kv2 and so on.
             Files with records that prove a violation need not be listed.
 

@@ -1,7 +1,7 @@
 """Describes one incident: as text or JSON for `faultline show`, and as sections for the dashboard.
 
-An implemented incident is described from its spec. Any other has only its original report, the written account of the
-failure (`scenarios.original_reports`).
+An implemented incident is described from its spec. An unimplemented incident has only its original report, the written
+account of the failure (`scenarios.original_reports`).
 """
 
 from __future__ import annotations
@@ -182,6 +182,7 @@ def _continues_series(previous: Fault, fault: Fault) -> bool:
 def _describe_fault(fault: Fault, series_end: Fault) -> str:
     """Describe a fault: `pause w1 for 2500 ms, at hit 10 of failpoint:pay.before_charge@w1: REASON`.
 
+    "Hit 10" is the tenth time that the trigger occurs, here a failpoint in the process w1.
     `fault` and `series_end` are the first and last faults of a series (see `_describe_faults`).
     """
     text = f"{fault_name(fault.do)} {fault.target}" + (

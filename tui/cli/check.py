@@ -219,7 +219,7 @@ def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any
 
 
 def _print_report(source: str, report: RegisterReport | WorkloadReport, *, is_one_of_several: bool) -> None:
-    """Print the report. For a `RegisterReport`, print the verdict first, because building a witness can be slow."""
+    """Print the report. For a linearizability check, print the verdict first, as building a witness can be slow."""
     if isinstance(report, WorkloadReport):
         lines = report.format_lines(source, _report_width())
     else:

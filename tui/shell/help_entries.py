@@ -15,6 +15,7 @@ from tui.state import UiState
 
 COMMANDS_TOPIC = "Commands"
 # The warning that is appended to the help text of a destructive action, by danger level (see `Verb.danger`).
+# The level "residue" means that undoing the action cannot restore the in-memory state.
 _WARNING_BY_DANGER = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
 

@@ -1,4 +1,7 @@
-"""`Link`, a revocable URL for one role or person, and `LinkTable`, which finds the link of a token.
+"""Revocable URLs (*links*) through which other people open a shared faultline session in a browser.
+
+The *host* is the user who shares the session. Each link is for one role or person, and contains a secret token. A
+*viewer* is a browser tab that has connected through a link.
 
 Invariant: a token appears only in the fragment of `Link.url`. Browsers do not send fragments in HTTP requests, so
 proxies cannot log it.
@@ -17,10 +20,11 @@ from tui.web.messages import CloseCode
 from tui.web.viewer import Handler, Viewer
 
 TOKEN_BYTES: Final = 16
-# The number of revoked tokens that are reported as revoked. Older ones are reported as invalid.
+# How many revoked tokens are remembered. An older revoked token is reported as invalid instead of as revoked.
 REVOKED_TOKENS_MAX: Final = 1_000
 
-# Sets up a new viewer with `Viewer.show` and `Viewer.set_page`, and returns the handler of its input.
+# A callback that runs when a viewer connects. It chooses what the viewer sees (with `Viewer.show` and
+# `Viewer.set_page`), and returns the handler for the viewer's input.
 Connect = Callable[[Viewer], Handler]
 # Returns the content of a file, or None if it is not available now.
 Download = Callable[[], bytes | None]

@@ -23,7 +23,7 @@ class _PairClaim(Claim, frozen=True):
 
     @property
     def subject_node(self) -> NodeId:
-        """The node that a search such as `n3 suspected` compares with n3."""
+        """The subject. A debugger search such as `n3 suspected` matches the claims whose subject is n3."""
         return self.subject
 
 
@@ -46,7 +46,8 @@ class PhiReading(_PairClaim, frozen=True):
         detector: The name of the algorithm that computed φ.
         phi: None before the first heartbeat.
         limit_us: The silence at which φ reaches `threshold`.
-        holdoff_remaining_us: How much longer the observer starts no suspicion, because its own process was paused.
+        holdoff_remaining_us: After its own process was paused, the observer waits before it suspects any node. This is
+            the rest of that wait.
         grace_us: The remaining time of the startup grace period.
     """
 
@@ -76,7 +77,7 @@ class ArrivalStatistics(_PairClaim, frozen=True):
 
 
 class StaleHeartbeatCounted(_PairClaim, frozen=True):
-    """The detector wrongly counted a message from `sender` as a heartbeat of `subject`: it carried no new one."""
+    """A message from `sender` had no new heartbeat of `subject`, but the detector wrongly counted it as one."""
 
     sender: NodeId
     message_id: int = msgspec.field(name="message")

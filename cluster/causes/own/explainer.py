@@ -45,8 +45,8 @@ SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
-# The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received: the request that
-# it responds to, or else its most recent input.
+# The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received.
+# "request": the cause is the request being answered. "input": the cause is presumably the last message received.
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -125,7 +125,7 @@ class ObservedExplainer(Explainer):
         return claim
 
     def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-        """Return the turn in which the node decided to send `sent`: the turn that received its cause, if any."""
+        """Return the turn in which the sender received the message that caused `sent`, or None if there is none."""
         if not isinstance(sending_turn.input, Emitted) or sending_turn.input.is_edit:
             return None
         record = sending_turn.input.message.record
@@ -136,7 +136,11 @@ class ObservedExplainer(Explainer):
         )
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
-        """Link a send to the message that caused it, or a new leadership to the first message sent as leader."""
+        """Return the causes of a turn.
+
+        A send is explained by the message that caused it. Becoming leader is explained by the node's first message as
+        leader.
+        """
         if isinstance(turn.input, Emitted):
             record = turn.input.message.record
             if not record.cause:
@@ -215,6 +219,10 @@ class ObservedProtocols(ProtocolSet):
         super().__init__(self.explainer)
 
     def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
-        """Check whether the diagram may hide a message: routine traffic, unless an operator dropped it."""
+        """Check whether the sequence diagram may hide a message.
+
+        It may hide frequent message types, such as heartbeats, and the traffic of clients and services. It always shows
+        a message that the user dropped.
+        """
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.is_routine and (lost is None or lost.cause != "dropped")

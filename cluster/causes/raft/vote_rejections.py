@@ -31,7 +31,10 @@ FIELD_BY_RULE: Final[dict[VoteRule, str]] = {
 
 
 def explain_newest_rejection(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
-    """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`, if there was one."""
+    """Explain the last vote rejection by one of `nodes`, if any, at or before position `step` in the trace.
+
+    If `nodes` is empty, consider all nodes.
+    """
     for turn in reversed(trace.turns):
         if turn.step > step or (nodes and turn.node not in nodes):
             continue

@@ -3,7 +3,7 @@
 A verb has a *stored name*, which events and files use, and possibly other *spellings*. For example, "partition" is the
 displayed spelling of the verb that is stored as "cut".
 
-In a submodule, a function such as `_parse_crash` parses the arguments of that verb. `BaseCommand` documents the methods
+In a submodule, `_parse_crash` parses the arguments of the verb `crash`, and so on. `BaseCommand` documents the methods
 that all commands share, such as `canonical`, which formats a command as text again.
 
 Invariant: the example in each verb's help is a valid command.

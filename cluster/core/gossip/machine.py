@@ -7,7 +7,7 @@ every node's state (an `EndpointState`). In each round, it starts an exchange wi
 2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
 3. ACK2: the node sends the requested deltas.
 
-An *offer* is a copy that is newer than the peer's. Offers become deltas as far as the message size limit allows.
+An *offer* is a local copy that is newer than the peer's. A message carries deltas for as many offers as fit in it.
 A deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
@@ -203,7 +203,10 @@ class Gossip:
         self._classify_peers()
 
     def retune(self, policy: GossipPolicy) -> None:
-        """Replace the policy without moving the next round. `mtu_bytes` must not increase."""
+        """Replace the policy without moving the next round.
+
+        `policy.mtu_bytes` must not increase, because only the constructor checks it against `datagram_bytes_max`.
+        """
         assert policy.mtu_bytes <= self._policy.mtu_bytes
         self._policy = policy
 

@@ -7,7 +7,7 @@ A membership change appends one or more configurations to the log. For example, 
 3. The new voters take over, and n3 is no longer a member.
 
 Invariants:
-- A configuration takes effect as soon as it is appended, not when it is applied as in etcd.
+- A configuration takes effect as soon as it is appended. This differs from etcd, which waits until it is applied.
 - A leader appends a configuration only after the previous one, and an entry of its own term, are committed. Otherwise
   two leaders could append conflicting changes.
 """

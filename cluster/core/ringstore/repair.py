@@ -1,12 +1,14 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-A range is divided into *leaves*: buckets of rows with one hash each (see `rows.Rows`). A *comparison*, or
-session, repairs one range. A *round* runs one comparison for each range that this node coordinates.
+A *range* is a segment of the hash ring. It is divided into *leaves*: buckets of rows with one hash each (see
+`rows.Rows`). A row consists of *cells*, which are timestamped column values.
+
+A *comparison*, or session, repairs one range. A *round* runs one comparison for each range that this node coordinates.
 
 Invariants:
 - A range's first live replica, in ring order, coordinates its repair. It collects the rows of all other live replicas
   before it merges them, so that the replicas converge in one round.
-- Repair propagates cells with their original timestamps, and never creates new ones.
+- Repair propagates cells with their original timestamps, and never assigns new timestamps.
 - Replicas that are down are skipped. Those that do not respond in time are skipped and listed in the trace.
 """
 
@@ -141,5 +143,5 @@ class AntiEntropy:
 
 
 def _row_held_by_peer(response: DifferingRows, key: str, local: dict[str, dict[str, Cell]]) -> Row:
-    """Return a peer's version of a row. In a leaf whose hash matched, that is the local version."""
+    """Return a peer's version of a row. If the hashes of the row's leaf matched, the peer has the local version."""
     return response.rows.get(key, {}) if leaf_of(key) in response.leaves else local.get(key, {})

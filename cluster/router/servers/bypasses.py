@@ -1,4 +1,6 @@
-"""Detects connections between partitioned servers that do not pass through a proxy, and so ignore the partition.
+"""Detects connections that bypass an injected network partition.
+
+A partition is enforced by proxies between the servers, so it has no effect on a direct connection.
 
 The servers' sockets are sampled, so a short-lived connection can be missed.
 """
@@ -54,7 +56,8 @@ def find_direct_connections(groups: Mapping[int, NodeId]) -> set[DirectConnectio
 class BypassDetector:
     """Reports a problem the first time that it finds two partitioned servers directly connected to each other.
 
-    `pids` maps each running server to its process group ID. The caller keeps it up to date.
+    `pids` maps each running server to its process group ID. The caller keeps it up to date. `names` has the servers'
+    display names.
 
     Attributes:
         is_busy: Whether a sample is due or in progress.

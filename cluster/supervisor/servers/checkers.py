@@ -46,7 +46,7 @@ class ServerCheckers(UserNodeCheckers):
         self._first_bypass = ""
 
     def _feed_check(self, line: HistoryLine) -> None:
-        """Pass a history line to the durability check or to the workload's check, depending on its key."""
+        """Pass a history line to the durability check if its key has a single writer, else to the workload's check."""
         if line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             self._durability.feed(line)
         else:

@@ -3,8 +3,8 @@
 Runs as the processes `gw1` to `gw5` in the rate-limit-bypass incident, in which five API gateways each enforce a rate
 limit separately.
 
-Broken variant: each gateway counts locally. Fixed variant: all gateways share one counter in Redis. The other limiters
-are alternatives that the test cases in `play.py` try.
+Broken variant: each gateway counts locally. Fixed variant: all gateways share one counter in Redis. The test cases in
+`play.py` also try the other values of the `limiter` setting.
 
 Process args:
     service: The upstream process.

@@ -3,8 +3,9 @@
 Runs as the processes `europe` and `america` in the lww-lost-update incident, in which last-write-wins conflict
 resolution drops profile updates.
 
-In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address:
-Europe a second after America, and after reading America's value. Europe reads the profiles back after each round.
+In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address.
+America writes first. Europe writes a second later, once it has read America's value. Europe reads the profiles back
+after each round.
 
 Broken variant: whole profiles are written with skewed wall-clock timestamps. Fixed variant: each field is a column,
 clocks are synchronized, and email updates are conditional.
@@ -33,7 +34,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import RingStoreClient
 
 PROFILE_BACKEND = "db"  # the last-write-wins store
-REGISTER_BACKEND = "kv"  # the Raft backend, which holds the registers for conditional updates
+REGISTER_BACKEND = "kv"  # the Raft store, which provides compare-and-set for the conditional updates
 EUROPE = "eu"
 _POLL_S = 0.05
 
@@ -95,7 +96,7 @@ class Region:
             await asyncio.sleep(_POLL_S)
 
     async def _read_back(self, user: str, round_number: int) -> None:
-        """Read a profile back, only for display in the dashboard. The oracle reads the replicas' disks instead."""
+        """Read a profile back, only for display in the dashboard. The checker reads the replicas' disks instead."""
         history = self._process.history
         granularity = self._process.setting("granularity")
         index = history.invoke("see", {"user": user, "round": round_number})

@@ -25,8 +25,8 @@ from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservat
 
 CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear
 NODE_SERVICE = "kv"  # the service name in the nodes' log lines
-# The kind of a line in the lab's event log -> its wording in the node's log that the trainee sees. Lines of other kinds
-# are hidden.
+# The trainee sees a log for each node instead of the lab's event log. This table maps each kind of event log line to
+# its wording in the node's log. Lines of other kinds are hidden.
 _MESSAGE_BY_KIND: Final = {
     "LEADER": "became leader",
     "ELECT": "election",

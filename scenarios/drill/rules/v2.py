@@ -4,7 +4,8 @@ The 100 points are divided into the parts in `MAX_POINTS`, and a sibling module 
 Penalties, such as the cost of a hint, are then subtracted from the total. `docs/drill-scoring.md` states the rules for
 trainees.
 
-Invariant: the score depends only on the log. Once released, these rules do not change; a change needs a new version.
+Invariant: the score depends only on the `DrillLog`. Once released, these rules do not change; a change needs a new
+version.
 """
 
 from __future__ import annotations
@@ -61,8 +62,8 @@ MAX_POINTS = {
     ACK_PART: 5,
     COMMUNICATION_PART: 5,
 }
-# The parts for a drill run by a script with only the commands of version 1. Such a script sets no severity and posts no
-# status updates, so the communication points move to the diagnosis.
+# Replaces `MAX_POINTS` if a script plays the trainee and uses only the commands of version 1. Such a script sets no
+# severity and posts no status updates, so the communication points move to the diagnosis.
 V1_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 # The share of the impact and recovery points that is lost if the trainee fixed the incident without understanding it.
 UNEXPLAINED_FIX_LOST_SHARE = 2 / 3
@@ -132,7 +133,8 @@ def _unexplained_fix_penalty(
     """Yield a penalty if the trainee did not show an understanding of the incident. That is the case if:
 
     - The root cause is wrong or missing, or
-    - The detail question was not answered correctly, and no pinned evidence supports the diagnosis.
+    - The trainee neither answered the *detail question* correctly nor pinned a log line that supports the diagnosis.
+      The detail question is a free-text question that only the logs can answer.
     """
     if not is_root_cause_correct(log):
         missing = "the correct root cause"

@@ -7,8 +7,10 @@ A job sends email in batches through the `mailer` process. Each job is due in a 
 start time that the mailer gives to all schedulers. The leader checks the lock immediately before each job, but it can
 still be paused between the check and the job.
 
-Broken variant: the lock is in Redis, and a new leader skips the jobs in the job log, the list of completed jobs that is
-stored with the lock. Fixed variant: the lock is a Raft lease, and `fence_on_acquire` is on.
+The *job log* is the list of completed jobs, and is stored with the lock.
+
+Broken variant: the lock is in Redis, and a new leader relies on the job log to skip completed jobs. Fixed variant: the
+lock is a Raft lease, and `fence_on_acquire` is on.
 
 Process args:
     jobs: The workload. Each item has `job` (its name), `slot`, `batches` (their number) and `recipients` (per batch).

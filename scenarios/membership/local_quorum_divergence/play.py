@@ -27,7 +27,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return keys
 
 
-# Each case starts from the broken variant.
+# Each case starts from the settings that reproduce the incident (the broken variant).
 METAMORPHIC = (
     MetamorphicCase(
         name="hint window longer than the partition",

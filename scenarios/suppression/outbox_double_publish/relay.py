@@ -7,7 +7,7 @@ The order service writes one outbox row per event (see `outbox.py`). For each ba
 it publishes the events, and it marks the rows as published. A message counts as published only once the bus has
 acknowledged it.
 
-The relay is the same in both variants, because neither order of the steps is safe against a crash between them.
+The incident's fix does not change the relay, because neither order of the steps is safe against a crash between them.
 Publishing first duplicates the batch, and marking first loses it.
 
 Process args:
@@ -51,7 +51,7 @@ class Relay:
         self._steps = [self._publish, self._mark] if process.args["mark"] == "after" else [self._mark, self._publish]
 
     async def relay_batch(self, rows: list[Row]) -> None:
-        """Publish and mark a batch in the configured order, with a failpoint between the two steps."""
+        """Publish and mark a batch in the configured order, with a failpoint for injecting a crash in between."""
         first, second = self._steps
         await first(rows)
         await self._process.failpoint("outbox.between_publish_and_mark", events=[row.event for row in rows])

@@ -2,7 +2,7 @@
 
 For example, the user selects a vote and presses `c` to jump to the vote request that caused it.
 
-The diagram's events are numbered as *steps*. Routine messages are collapsed into rows called *folds*.
+The diagram's events are numbered as *steps*. Messages such as heartbeats are collapsed into rows called *folds*.
 """
 
 from __future__ import annotations
@@ -136,7 +136,10 @@ class DiagramNavigator:
 
     @property
     def _why_index_after_move(self) -> int:
-        """The entry to select in the WHY pane after a move: unchanged while command output is shown, else the first."""
+        """The entry to select in the WHY pane, which explains the selected row, after the diagram's selection moves.
+
+        This is the first entry, except that the entry stays unchanged while the pane shows the output of a command.
+        """
         return self._state.why_index if self._view.command else 0
 
     def _select(self, **fields: object) -> None:

@@ -53,7 +53,7 @@ class RunSwitcher:
         return self._store.ui.mode_state(DemoState)
 
     def start_variant(self, variant: str) -> None:
-        """Start a variant's workload, or its playback."""
+        """Start the broken or the fixed run, as named by `variant`, either live or from the recording."""
         self._runs.start_workload(variant)
         self._playback.start_variant(variant)
 
@@ -67,7 +67,7 @@ class RunSwitcher:
         self._dashboard.run_in_background(self._set_up_runs(self._latest_switch_id), "pair")
 
     def switch_to_recording(self) -> None:
-        """Replace the live runs with the recording. If there is none, show an error and let them continue."""
+        """Replace the live runs with the recording. Without a recording, show an error and keep the live runs."""
         switch_id = self._begin_switch_to_recording()
 
         async def switch() -> None:
@@ -121,7 +121,7 @@ class RunSwitcher:
                 await self._play_from_current_step(run_dirs)
 
     async def _play_from_current_step(self, run_dirs: tuple[Path, Path]) -> None:
-        """Play a recording. A run whose step the presenter has already passed appears finished at once."""
+        """Play a recording. If the presenter is already past the step that shows a run, show that run as finished."""
         incident = self._store.mode_view(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         demo = self._state

@@ -1,14 +1,14 @@
-"""The UI state of the lab mode."""
+"""The UI state of the lab mode, whose screens show a running cluster."""
 
 from __future__ import annotations
 
 from cluster.core.types import Micros, NodeId
 from tui.state import ModeState, StatusText
 
-# The periods that the φ chart can show, in seconds. The first is the default.
+# The periods that the failure detector chart can show, in seconds. The first is the default.
 CHART_SPANS_S = (8, 16, 30, 4)
-# Identifies an entry (a group of similar lines) in the event log, and is unchanged by new events: its start time, and
-# its index among the entries with that start time.
+# Identifies an entry (a group of similar lines) in the event log: (start time, index among the entries with that start
+# time). New events do not change an entry's ID.
 GroupId = tuple[Micros, int]
 
 
@@ -16,7 +16,8 @@ class LabState(ModeState, frozen=True):
     """The selection and display options on the lab screens.
 
     Attributes:
-        marked_nodes: A multiple selection. If it is not empty, the fault keys apply to it instead of `selected_node`.
+        marked_nodes: A selection of several nodes. If it is not empty, the keys that inject faults act on these nodes
+            instead of `selected_node`.
         order: The sort order of the nodes: "side" (by side of a network partition), "id" (by node number) or "commit"
             (by commit index).
         layout: The topology layout: "ring" or "grid".

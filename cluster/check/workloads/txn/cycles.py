@@ -2,12 +2,15 @@
 
 For example, if two transactions each read the other's write, neither can have run first.
 
-Each class has an automaton that restricts the sequence of edges (see `cycle_classes`). The search explores the
+A cycle's *class* depends on its edges. For example, a G-single cycle has exactly one read-write edge, and a
+G-nonadjacent cycle has several, none of them consecutive. `cycle_classes` ranks the classes by severity.
+
+Each class has an automaton that restricts the sequence of edges. The search explores the
 *product* of the graph and an automaton, which consists of (graph node, automaton state) *pairs*. A graph node is a
 transaction or a *junction*, an auxiliary node that reduces the number of edges (see `graph`).
 
-The search for a short example has a work limit. Reaching it never hides a cycle: it can only make the example longer,
-or cause a G-single cycle to be reported as G-nonadjacent.
+The search for a short example has a work limit. The limit never hides a cycle. At worst, the example is longer, or a
+G-single cycle is reported as G-nonadjacent.
 """
 
 from __future__ import annotations

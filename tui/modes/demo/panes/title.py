@@ -1,6 +1,6 @@
 """The demo's title row: the position in the agenda and the time left for this incident.
 
-The incident's name reveals the answer, so it stays hidden until after the broken run.
+The incident's name would give away what goes wrong, so it stays hidden until the audience has seen the failing run.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
 """Chooses the *mark*, a (glyph, style) pair, that shows whether a value of an incident run is good or bad.
 
-| Value                                                  | Mark    |
-|--------------------------------------------------------|---------|
-| Good                                                   | green ✓ |
-| Neutral                                                | none    |
-| Bad because of the incident's bug                      | red ✖   |
-| Bad as an expected result of the injected fault        | ▒       |
-| The same, but a good cell in its row shows a recovery  | green ✓ |
+A run is displayed as a table with one row per item, such as an order. A value's mark is:
+- Green ✓ if the value is good.
+- Empty if the value is neutral.
+- Red ✖ if the value is bad because of the incident's bug.
+- ▒ if the value is bad as an expected result of the injected fault. If another cell in the same row is good, the system
+  recovered from the fault, so a green ✓ replaces the ▒.
 """
 
 from __future__ import annotations
@@ -62,7 +61,10 @@ def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
 
 
 def _is_caused_by_fault(run: RunView, bad_cell: CellRef) -> bool:
-    """Return whether the bug cannot explain a bad cell: the cell is bad with and without the fix, or the run passed."""
+    """Return whether a cell is bad because of the injected fault rather than the bug.
+
+    That is the case if the cell is bad both with and without the fix, or if the run passed.
+    """
     return bad_cell in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 

@@ -16,9 +16,10 @@ from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 
-# Nodes report their copies to the dashboard at different times, normally up to 250 ms apart. An older report would
-# appear to lag, so it gets an allowance: lag = newest heartbeat - observed heartbeat - (skew // gossip interval + 1).
-# The skew is the time between the two reports, capped at this value.
+# Nodes report their copies to the dashboard at different times, normally up to 250 ms apart. An observer that reported
+# earlier would appear to lag. The heartbeats sent between its report and the report with the newest heartbeat are
+# therefore subtracted from its lag: one per gossip interval, plus one. The time between the two reports is capped at
+# this value.
 REPORT_SKEW_MAX_US = 500_000
 # Special values in place of a lag. Larger is worse, so `max` gives the worst value of several pairs of nodes.
 OLD_KEYS = 1_000_000  # the observer has outdated keys, although its heartbeat is current (a lag of 0 or 1)
@@ -110,13 +111,13 @@ def _find_newest_copies(view: ClusterView) -> dict[NodeId, _NewestCopy]:
 
 @memoize_last_per_node
 def _rank_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_HeartbeatRank, ...]:
-    """Rank the heartbeat that one report, `state`, holds for each of `nodes`."""
+    """Build a sort key for the heartbeat of each of `nodes`, as seen in one observer's report (`state`)."""
     known = {observed.node: (observed.generation, observed.heartbeat, -state.at_us) for observed in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_HEARTBEAT_RANK) for node in nodes])
 
 
 @memoize_last_per_node
 def _rank_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[_KeyVersionRank, ...]:
-    """Rank the key version that one report, `state`, holds for each of `nodes`."""
+    """Build a sort key for the key version of each of `nodes`, as seen in one observer's report (`state`)."""
     known = {observed.node: (observed.generation, observed.version) for observed in state.peer_statuses}
     return tuple([known.get(node, _LOWEST_KEY_VERSION_RANK) for node in nodes])
