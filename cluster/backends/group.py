@@ -10,7 +10,7 @@ The runner can *freeze* a run, which stops the run's processes and its clock unt
 
 Invariants:
 - `prepare` only writes configuration. It starts no process and opens no socket.
-- The runner starts, signals and reaps the server processes. A group is only notified.
+- The runner starts, signals and reaps the server processes. A `Group` only learns of this, in `on_process_report`.
 - A server is ready when it responds to a request, not when its port is open.
 """
 

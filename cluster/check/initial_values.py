@@ -117,7 +117,7 @@ def _values_before_appends(observed: Value, before_position: int, operations: Se
 
 
 def _value_with_content(content: str, example: Value) -> Value:
-    """Return `content` in quotes if `example` is a string, or in brackets if it is a list. Return None if empty."""
+    """Format `content` as an EDN string or list, whichever `example` is. Return None (absent) if `content` is empty."""
     if not content or example is None:
         return None
     return f"[{content[:-1]}]" if example[0] == "[" else f'"{content}"'

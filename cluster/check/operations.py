@@ -148,8 +148,10 @@ def build_operations(
 def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, skipped: SkipReasons) -> Operations | None:
     """Do the work of `build_operations` in one pass, without keeping the entries.
 
-    Return None if one pass is not enough: the entries may be out of order, may hold `[key value]` pairs instead of a
-    separate key field, or are malformed. The caller must then use `build_operations`.
+    Return None if one pass is not enough; the caller must then use `build_operations`. One pass is not enough if:
+    - The entries appear to be out of order.
+    - The key may be part of each entry's value, as in `[key value]`, instead of a separate field.
+    - An entry is malformed.
     """
     known = MODELS[model or "kv"]
     builder = _OperationBuilder(model or "kv", KeyLayout(), skipped)
@@ -243,7 +245,7 @@ class _OperationBuilder:
         self._record_completion(known, entry)
 
     def reset(self) -> None:
-        """Handle a `reset` entry: abandon the pending operations, and start new keys."""
+        """Handle a `reset` entry: abandon the pending operations, and treat every key as new from now on."""
         self._pending.clear()
         self._key_names.clear()
         self._resets += 1

@@ -379,7 +379,7 @@ def _decode_startup_response(body: bytes) -> StartupSucceeded:
 
 
 def _is_supervisor_alive_after(run_dir: Path, timeout_s: float) -> bool:
-    """Wait up to `timeout_s` for the supervisor to release its run directory. Return True if it still holds it."""
+    """Wait up to `timeout_s` for the supervisor to unlock its run directory. Return True if the lock is still held."""
     deadline_s = time.monotonic() + timeout_s
     while rundir.is_alive(run_dir):
         if time.monotonic() > deadline_s:

@@ -1,10 +1,10 @@
 """A simulated one-way network link, which decides whether and when each message arrives.
 
 Invariants:
-- A partition is checked at both ends, so messages that are in flight when it begins are lost too.
+- The link checks for a partition on sending and again on arrival, so a new partition also drops messages in flight.
 - `faults.plan.decide` determines the effect of a fault on a message, as in a live node.
 - A message counts as delivered if a running process handles it or a paused one queues it. All others count as dropped.
-- Every message gets an id, even if it is dropped before it is sent.
+- Every message gets an id, even if it is dropped at the sender.
 """
 
 from __future__ import annotations

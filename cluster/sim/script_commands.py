@@ -1,4 +1,4 @@
-"""Executes a simulated script's immediate commands: those that finish at once, such as `crash n2` or `heal`.
+"""Executes a script's immediate commands in the simulator. These commands, such as `crash n2`, finish at once.
 
 A script must behave as it does on real processes, so this module rejects the commands that a live lab rejects, such as
 `restart n3` while n3 is running. Commands that wait for a result, such as `put`, are handled in `script_run`.
@@ -32,7 +32,7 @@ def execute_immediate(
         roster: The current node states, against which targets such as `leader` are resolved.
         issuer: The source of the command. `undo` reverts only the faults and setting changes from the same source.
         expectations: The script's pending assertions. If `heal` or `undo` stops a repeating (`every`) command, the
-            assertions that it started are cancelled.
+            assertions that the repeating command started are cancelled.
     """
     match command:
         case model.Heal():

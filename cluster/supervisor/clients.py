@@ -1,4 +1,8 @@
-"""The control connections of the workload clients: sends them settings and requests, and receives their histories."""
+"""The supervisor's connections to the workload clients, which are the processes that send operations to the cluster.
+
+The supervisor (the process that controls the cluster) sends each client settings and requests, and receives the history
+of the client's operations.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,10 @@ class ClientConnection:
     async def run_operation(
         self, verb: str, key: str, value: str, mode: str, timeout_s: float
     ) -> OperationResult | None:
-        """Make the client run one operation with a timeout of `timeout_s`. Return None if the client does not reply."""
+        """Make the client run one `put` or `get` within `timeout_s`. Return None if the client does not reply.
+
+        `mode` is the consistency of a `get`, such as "linearizable".
+        """
         within_us = round(timeout_s * 1e6)
         response = await self._request(
             lambda number: RunOperation(number, verb, key, value, mode, within_us), timeout_s + _RESPONSE_MARGIN_S
@@ -89,7 +96,7 @@ class ClientConnection:
 
 
 class WorkloadClients:
-    """The connected workload clients by name. The rate and the membership also apply to clients that connect later."""
+    """The connected workload clients by name. `set_rate` and `set_members` also apply to clients that connect later."""
 
     def __init__(self, clock: LabClock, on_history: Callable[[HistoryBatch], None]) -> None:
         self.clock = clock
@@ -118,7 +125,7 @@ class WorkloadClients:
             del self.connected[client.name]
 
     async def wait_for_client(self, index: int, timeout_s: float) -> ClientConnection | None:
-        """Return client `index`, modulo the number connected.
+        """Return the connected client at position `index`. An index past the last client wraps around.
 
         Clients start after the nodes, so wait up to `timeout_s` for the first one. Return None if none connects.
         """

@@ -23,9 +23,11 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
         process: Identifies a sequential caller. A workload client takes a new number after each "info" line.
         kind: "invoke" (started), "ok" (succeeded), "fail" (had no effect) or "info" (outcome unknown).
         f: The operation (Jepsen's "function"): "read", "write" or "cas".
-        value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
-        node: The node that responded, or else the one that received the request.
-        is_json: Whether `value` holds a single JSON text, as it does in every workload except the register workload.
+        value: `[new]` for a write, and `[expected, new]` for a CAS. A read has `[]` on its "invoke" line and `[result]`
+            on its "ok" line. The result is None if the key is absent.
+        node: The node that responded. Without a response, it is the node to which the request was sent.
+        is_json: Whether `value` instead holds one element, a JSON text. This is true in every workload except the
+            register workload (reads, writes and CAS).
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
     """
 

@@ -4,8 +4,8 @@ There are two kinds of report. A `TurnReport` describes one *turn*, in which a n
 receives a vote request and sends a response. A `LossReport` describes a lost message.
 
 A node captures each turn cheaply with `capture_turn`, and encodes a batch with `encode_turn_reports`. The supervisor
-records and forwards the batch unchanged. The debugger decodes it with `decode_turn_reports`, and `cluster.causes`
-merges the reports of all nodes.
+(the process that controls the cluster) records and forwards the batch unchanged. The debugger decodes it with
+`decode_turn_reports`, and `cluster.causes` merges the reports of all nodes.
 
 Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """
@@ -49,7 +49,8 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
         node_time_us: The time as the node sees it, including any injected clock skew.
         input: The input that the node handled. A node's first traced turn has no input and only reports the initial
             state. This field is then `START` for a new process, or `TRACE_STARTED` if tracing began later.
-        raft_state: The node's role, term, vote and other `FIELDS` after the turn, or empty if none changed.
+        raft_state: The node's Raft state after the turn (role, term, vote and so on), in the order of `turns.FIELDS`.
+            It is empty if the turn changed none of these values.
         sent: The messages sent, each with its receiver.
         write_tokens: The tokens that identify the disk writes that the turn issued.
         events: The protocol events that the turn emitted, and the changes to gossip and failure detector state.

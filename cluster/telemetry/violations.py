@@ -13,7 +13,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         nodes: The nodes involved.
         key: The key involved, if any. For lost writes, the first lost key.
-        values: The values involved (None for absent). For lost writes, the acknowledged and the present value.
+        values: The values involved (None for absent). For lost writes, (acknowledged value, value found instead).
         operation: For a linearizability violation: "read", "write" or "cas".
         process: For a linearizability violation: the client process.
         lost: The number of lost writes.

@@ -1,8 +1,8 @@
-"""Builds the `Rubric` of an incident drill from the incident's spec and its measured effects.
+"""Builds the `Rubric` with which an on-call drill is scored.
 
 A rubric holds what the scoring rules need to know about the incident: its target times, its known fixes, and which
-setting changes are helpful, harmful or neutral. The effects are the measured results of each setting change (see
-`scenarios.drill.effects`).
+setting changes are helpful, harmful or neutral. It is built from the incident's spec and from `Effects`, the measured
+result of each setting change (see `scenarios.drill.effects`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from scenarios.spec.model import IncidentSpec
 
 
 def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None) -> Rubric:
-    """Build the rubric. Without `effects`, the only known fix is the spec's fixed variant."""
+    """Build the rubric for the difficulty `level`. Without `effects`, the only known fix is the one in the spec."""
     drill = spec.drill
     fixed = changes_to_fixed_variant(spec)
     fixes = [fixed]

@@ -1,4 +1,4 @@
-"""The runtime of an incident process: its control connection to the runner, its records and its failpoints.
+"""The runtime of an incident process: its control connection to the runner, its output files and its failpoints.
 
 A process module defines `async def main(process: Process)`, which `run` imports and awaits. The runner is the process
 that orchestrates the run. A process's trace is the file of events that it reports about itself. A failpoint is a named
@@ -165,7 +165,7 @@ class Process:
         return self._settings[name] if default is None else self._settings.get(name, default)
 
     def change_setting(self, name: str, value: str) -> None:
-        """Change a setting while the process runs, and trace when this process received it."""
+        """Change a setting while the process runs, and record the change in this process's trace."""
         self._settings[name] = value
         self.trace("toggle.set", toggle=name, value=value)
 
@@ -181,11 +181,11 @@ class Process:
 
     @property
     def ledger_path(self) -> Path:
-        """The path of this process's ledger file, for `Ledger.open`."""
+        """The path of this process's ledger, the durable log of its side effects. Pass it to `Ledger.open`."""
         return self._records / "ledger" / f"{self.name}.jsonl"
 
     def socket_path(self, process: str) -> str:
-        """Return the Unix socket path of the named process, or of the proxy if the link to it has one."""
+        """Return the Unix socket path at which to reach `process`. The path may lead to a fault injection proxy."""
         return self._routes.get(process) or str(self.work_dir / f"{process}.sock")
 
     def trace(self, event: str, **fields: Any) -> None:
@@ -194,7 +194,7 @@ class Process:
         self.send_to_runner(Traced(self.name, event))
 
     async def failpoint(self, name: str, **fields: Any) -> None:
-        """Mark a place where a fault can be injected: trace `name` and `fields`, then perform any armed action."""
+        """Trace `name` and `fields`, then inject the fault that the runner has requested for this failpoint, if any."""
         self.trace(name, **fields)
         await self.failpoints.hit(name, fields)
 

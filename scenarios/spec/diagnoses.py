@@ -24,7 +24,7 @@ from collections.abc import Iterator, Sequence
 
 from scenarios.spec.parts import SpecTable
 
-FALSE_ALARM_ID = "false_alarm"  # the answer that every drill adds to those of the spec
+FALSE_ALARM_ID = "false_alarm"  # every drill offers "false alarm" in addition to the spec's diagnoses
 _ID = re.compile(r"[a-z][a-z0-9_]{1,39}\Z")
 _TEXT_AND_REASON = re.compile(r"(?P<text>.*?)(?: \((?P<aside>.*)\)|: (?P<reason>.*))?\Z", re.DOTALL)
 

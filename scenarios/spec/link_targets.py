@@ -42,7 +42,10 @@ def parse_one_way_link(target: str) -> DirectedLink | None:
 
 
 def selected_links(link_target: LinkTarget, resolve_target: Callable[[str], Iterable[str]]) -> frozenset[DirectedLink]:
-    """Return the directed links that a target selects. `resolve_target` expands a name such as `kv` to processes."""
+    """Return the directed links that a target selects.
+
+    `resolve_target` returns the processes that a name stands for. For example, `kv` may stand for kv1, kv2 and kv3.
+    """
     groups = [{name for word in group for name in resolve_target(word)} for group in link_target.groups]
     forward = {
         (a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b

@@ -1,7 +1,11 @@
 """Checks whether runs had the verdicts that their incident predicts.
 
-- `faultline pair` runs the broken and the fixed variant with one seed. The first must fail, and the second must pass.
-- `faultline meta` reruns the incident with other settings. Each `MetamorphicCase` states the verdict that it expects.
+- `faultline pair` runs an incident twice with one seed: with its bug (the *broken variant*) and with the fix (the
+  *fixed variant*). The broken run must fail, and the fixed run must pass.
+- `faultline meta` reruns the incident with other settings. A *metamorphic case* is one such change of settings,
+  together with its expected verdict.
+
+A field's `name=` is its key in JSON output.
 """
 
 from __future__ import annotations
@@ -22,7 +26,8 @@ class PairResult(msgspec.Struct, frozen=True):
     """The runs of both variants with one seed.
 
     Attributes:
-        as_expected: The broken run failed with enough violations, the fixed run passed, and both had the same faults.
+        as_expected: Whether the broken run failed, the fixed run passed, and both had the same faults. The broken run
+            must also have at least the spec's `min_violations`.
         reason: Why the result is not as expected, if the verdicts alone do not show it.
     """
 

@@ -19,7 +19,7 @@ SAMPLES_MAX = 2_000  # per curve
 
 
 def update_curves(run: RunView, batch: RecordLines) -> RunView:
-    """Return the snapshot with the batch's matching records added to each curve."""
+    """Return `run` with `batch` added to its curves. The incident's spec selects the records for each curve."""
     if not run.view_spec.curves:
         return run
     curves = list(run.curves)

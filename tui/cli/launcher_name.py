@@ -1,4 +1,7 @@
-"""Rewrites the commands that messages suggest to match how faultline was started, such as `./faultline`."""
+"""Adapts the commands that faultline suggests in its messages, so that the user can run them as printed.
+
+For example, if the user started the launcher script as `./faultline`, `faultline attach` becomes `./faultline attach`.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation.
 
-A *mitigation* changes one setting of the incident's broken variant. The *minimal fix* is the smallest set of such
-changes that fixes the incident. A mitigation's *effect* is the result of a run with only that change.
+An incident's *broken variant* is the set of settings that reproduces its failure. A *mitigation* changes one of these
+settings, and its *effect* is the result of a run with only that change. The *minimal fix* is the smallest set of
+mitigations that fixes the incident.
 """
 
 from __future__ import annotations
@@ -109,7 +110,7 @@ def command(
 def _measure_mitigations(
     spec: IncidentSpec, rows: Sequence[RunResult], options: RunOptions, run_incident: Callable[..., Outcome]
 ) -> Effects:
-    """Collect the effect of each mitigation, and search for the minimal fix."""
+    """Collect the effect of each mitigation from the finished runs in `rows`, and search for the minimal fix."""
     from scenarios.drill import effects as e
     from scenarios.drill.releases import are_compatible
     from scenarios.verdict.matrix import name_of_run, skip_reason_by_run

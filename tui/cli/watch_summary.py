@@ -1,9 +1,11 @@
-"""The summary that `faultline run --watch` and `--lines` print when they exit, and their exit code.
+"""Builds the final summary and the exit code of `faultline run --watch` and `faultline run --lines`.
+
+One session can run both *variants* of an incident: the broken variant has the bug, and the fixed variant has the fix.
 
 Invariants:
 - Only runs started in this session count; earlier verdicts on disk are ignored.
-- If both the broken and the fixed variant have a verdict, they are reported as a pair, as by `faultline pair`. Two
-  runs that differ in more than the variant cannot be compared, and give a nonzero exit code.
+- If both variants have a verdict, the summary compares the two runs, as `faultline pair` does.
+- If those runs differ in anything else, such as the seed, they cannot be compared and the exit code is nonzero.
 """
 
 from __future__ import annotations

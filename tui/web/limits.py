@@ -1,4 +1,7 @@
-"""The limits and timeouts of the sharing server. `docs/sharing.md` lists them for users."""
+"""The limits and timeouts of the web server that shares a terminal screen with browsers.
+
+A *viewer* is a browser that has authenticated by opening a share URL. `docs/sharing.md` lists the limits for users.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +18,17 @@ class Limits(NamedTuple):
     """The limits of one server.
 
     Attributes:
-        viewers: Authenticated connections, over all links.
+        viewers: The number of viewers, in total for all share URLs.
         pending_connections: Connections that have not authenticated, including TLS handshakes and HTTP requests. A
             further one replaces the oldest, so that idle connections cannot lock viewers out.
-        pending_s: The lifetime of such a connection.
+        pending_s: How long a connection may stay open without authenticating.
         header_bytes: The length of the request line and of each HTTP header.
         message_bytes: The size of a message from a browser.
         messages_per_s: The sustained rate of messages from one viewer. Each typed character counts as a message.
         message_burst: The number of messages that may arrive at once.
         connections_per_s: The rate at which connections are accepted. Further ones wait in the listen backlog.
         connection_burst: The number of connections that may be accepted at once.
-        downloads_per_s: The sustained rate of downloads through one link.
+        downloads_per_s: The sustained rate of downloads through one share URL.
         download_burst: The number of downloads that may be requested at once.
         send_buffer_bytes: The kernel's send buffer for one connection. A viewer skips frames while it is full.
         send_queue_bytes: Unsent data for one viewer outside the kernel. A viewer that exceeds it is disconnected.

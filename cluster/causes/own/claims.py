@@ -1,12 +1,15 @@
 """The content of the debugger's output for user-supplied nodes (`faultline own`), stored as data.
 
-A `Claim` is one line of output. A line about a node's action has two parts, an `Input` and its `Effects`:
+A `Claim` is one line of output. A line about a node's action has two parts: what happened (an `Input`), and the
+resulting change of state (its `Effects`). For example:
 
     n1 sent append_entries to 2 nodes    (the input, a `RoleEvidence`)
     acts as leader of term 3             (the effects, a `Leadership`)
 
 These nodes do not report their state. The router, which relays their messages, infers causes and roles from the
 traffic.
+
+A field's `name=` is its key in JSON output.
 """
 
 from __future__ import annotations
@@ -63,7 +66,10 @@ class Leadership(Effects, frozen=True):
 
 
 class FaultDropped(Claim, frozen=True):
-    """A fault, injected by `command`, dropped `count` traced messages. The first, `message_id`, was lost at `step`."""
+    """The fault that `command` injected has dropped `count` traced messages.
+
+    `message_id` is the first of these messages. The inherited field `step` says when it was lost.
+    """
 
     fault_id: int = msgspec.field(name="fault")
     command: str

@@ -23,7 +23,7 @@ UNKNOWN_CONTENT_TEXT: Final = "content unknown: written before tracing began, or
 
 
 def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:
-    """List a node's newest entries after `step`, each marked as committed, on disk or in memory."""
+    """List the newest entries in a node's log as of trace step `step`. Mark each as committed, on disk or in memory."""
     gap = trace.gap_at(node, step)
     if gap is not None:
         return [render(build_gap_claim(gap, step))]
@@ -60,7 +60,10 @@ def format_entry_line(index: int, term: int, commit_index: int, durable_index: i
 
 
 def _entries_in_messages(turn: Turn) -> dict[int, Entry]:
-    """Return the entries in the messages that a turn received or sent, by index. Received ones take precedence."""
+    """Return the entries, by index, that a node received or sent while it handled one input (`turn`).
+
+    If a received and a sent entry have the same index, return the received one.
+    """
     received = [turn.input.message] if isinstance(turn.input, FromPeer) else []
     appends = [
         message for message in (*received, *(sent.message for sent in turn.sent)) if isinstance(message, AppendEntries)

@@ -1,7 +1,8 @@
-"""Monotonic term (Raft §5.1): a node's term never decreases while it runs, nor drops below a term that it has led.
+"""Monotonic term (Raft §5.1): a node's term never decreases while the node runs.
 
-A crash may legitimately lose a term that was reported but not yet durable, because no peer has seen it. A term that the
-node has led was durable, because its own vote counted only once it was persisted.
+After a crash, a node may restart with a lower term, because its newest term may not have been on disk yet. That is
+safe, because no peer has seen that term. However, a node must never restart below a term in which it was the leader.
+Such a term was on disk, because a candidate's own vote counts only after it is persisted.
 """
 
 from __future__ import annotations

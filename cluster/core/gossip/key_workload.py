@@ -15,7 +15,7 @@ WORKLOAD_PREFIX = "workload/"
 KEY_WORKLOAD_ROUNDS = 2
 _LIVE_KEYS_MAX = 4
 # The workload pauses once a node has this many keys and tombstones of its own. This is well below gossip's limit on
-# keys per node, because peers purge a tombstone later than its owner does, and so hold more entries.
+# keys per node, to leave room on the peers: they purge a tombstone later than its owner does.
 _STORED_KEYS_MAX = 64
 
 

@@ -117,7 +117,7 @@ class Raft:
     def retune(self, policy: RaftPolicy) -> None:
         """Replace the policy at runtime. Timers that are already running keep their deadlines.
 
-        A leader lease relies on the followers' election timeouts, so shortening them can make lease reads stale.
+        A leader lease relies on the followers' election timeouts, so shorter timeouts can make lease reads stale.
         """
         self.state.policy = policy
 
@@ -222,7 +222,7 @@ class Raft:
         return len(self.state.reads)
 
     def term_runs(self, limit: int) -> tuple[tuple[int, int], ...]:
-        """Return the last `limit` runs of entries with the same term as (first index, term), oldest first."""
+        """Return (first index, term) for each of the last `limit` terms in the log, oldest first."""
         return self.state.log.runs(limit)
 
     def progress(self, now: Micros) -> tuple[FollowerProgress, ...]:

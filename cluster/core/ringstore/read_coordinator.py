@@ -1,4 +1,4 @@
-"""Coordinates a client's read in the ring store: queries the replicas of a key and combines their responses.
+"""Coordinates a read in the Cassandra-style ring store: queries the replicas of a key and combines their responses.
 
 For example, a QUORUM read of a key with three replicas proceeds as follows:
 1. The coordinator requests the row from one replica, and only the row's *digest* (hash) from a second.
@@ -115,7 +115,10 @@ class ReadCoordinator:
         self._resolve_if_level_met(response.id, pending_read)
 
     def fail_all(self) -> None:
-        """Fail all reads in flight. Call this when this node is removed, because its own responses no longer count."""
+        """Fail all reads in flight.
+
+        Call this when this node is removed from the ring, because it then no longer counts as a replica.
+        """
         for pending_read in self._pending_reads.values():
             if pending_read.client_request_id != NO_CLIENT:
                 self._state.reply(pending_read.client_request_id, Reply("fail", NOT_A_MEMBER_ERROR))

@@ -2,10 +2,10 @@
 
 In this incident, two shops sell the same stock during a partition.
 
-Workload: orders for 20 units at two shops.
+Workload: customers place orders at both shops, which share a stock of 20 units.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the counter and its
-quotas.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how the stock
+is counted, and how it is divided into a quota for each shop.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case starts from the broken variant, or from the fixed one with base="canonical".
+# A case overrides the settings that reproduce the bug. With base="canonical", it overrides the settings of the fix.
 METAMORPHIC = (
     MetamorphicCase(
         name="single count with a quorum",

@@ -1,6 +1,7 @@
 """Rebuilds the root cause menu that earlier versions of faultline offered in the lab drill.
 
-That menu listed specific faults, such as `killed_n2`, instead of causes. It is no longer displayed, but saved drills
+In that drill, a trainee diagnoses a fault in a local Raft cluster. The former menu listed faults on specific nodes,
+such as `killed_n2`, instead of general causes, such as a crashed process. It is no longer displayed, but saved drills
 and drill scripts refer to its entries by id or by text. Do not change the ids or the texts.
 """
 
@@ -48,7 +49,7 @@ _RELEASED_NAMES = {
 
 
 def pick_former_choices(fault: LabFault, count: int, rng: random.Random) -> list[Choice]:
-    """Return up to `count` entries of the former menu: the true fault, similar faults and the false alarm."""
+    """Return up to `count` entries of the former menu: the true fault, similar faults, and "false alarm"."""
     correct = replace(_to_choice(fault), id=fault.cause.id, former_ids=(_former_id(fault),))
     same_nodes = [other for other in _list_faults_on(fault.nodes) if other.cause != fault.cause]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
@@ -60,7 +61,7 @@ def pick_former_choices(fault: LabFault, count: int, rng: random.Random) -> list
 
 
 def build_former_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield a spec entry for each wrong fault that `pick_former_choices` can return."""
+    """Yield a `Diagnosis` for each fault that `pick_former_choices` can offer as a wrong answer."""
     for nodes in combinations(NODES, len(fault.nodes)):
         for other in _list_faults_on(nodes):
             if other != fault and (other.cause == fault.cause or nodes == fault.nodes):
@@ -92,7 +93,8 @@ def _to_choice(fault: LabFault) -> Choice:
 
 
 def _list_faults_on(nodes: tuple[NodeId, ...]) -> list[LabFault]:
-    """Return a fault on `nodes` for each cause that has a text for that many nodes, even if no drill injects it."""
+    """Return one fault on `nodes` per cause, including faults that no drill injects."""
+    # A cause without a plural text applies only to a single node.
     return [LabFault(cause, nodes) for cause, template in TEMPLATES.items() if len(nodes) == 1 or template.plural_text]
 
 

@@ -32,7 +32,7 @@ from scenarios.drill.score import (
 )
 from scenarios.spec.drill import DrillSpec
 
-RELATIVE_IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
+RELATIVE_IMPACT_MAX = 2.0  # the cap on (violations in a batch) / (violations in a batch without any mitigation)
 # A recovery earns full points if it takes at most this multiple of the spec's target time to recover.
 RECOVERY_TARGET_FACTOR = 4
 
@@ -109,10 +109,11 @@ def list_late_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
 def _customer_impact(
     log: DrillLog, affected_batches: Sequence[BatchResult], late_batches: Sequence[BatchResult]
 ) -> CustomerImpact:
-    """Total the violations of the whole incident (`affected_batches`), and average the impact of `late_batches`.
+    """Return the number of violations in the whole incident (`affected_batches`) and the mean impact of `late_batches`.
 
-    A batch's impact is the larger of its violation count relative to an unmitigated batch, and the share of its
-    expected work that it did not complete.
+    A batch's impact is the larger of two ratios:
+    - Its violations, divided by the violations of a batch without any mitigation.
+    - The work that it did not complete, divided by its expected work.
     """
     shares = [
         max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)

@@ -4,8 +4,8 @@ In this incident, a Cassandra-style store mistakes a GC pause for a crash and re
 
 Workload: 2,700 keys, each written once.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the detector and the
-action it triggers.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the failure
+detector, and what the store does with a suspected node.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"key": keys_by_owner[node][index]} for index in range(KEY_COUNT // NODE_COUNT) for node in tokens]
 
 
-# Each case starts from the broken variant.
+# Each case overrides some of the settings that reproduce the bug.
 METAMORPHIC = (
     MetamorphicCase(
         name="suspected nodes marked down instead of removed",

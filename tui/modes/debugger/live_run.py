@@ -1,7 +1,7 @@
 """Connects the debugger screen to a live cluster, which stays frozen until the user resumes it.
 
 For example, `continue` resumes the cluster until the next breakpoint, and the screen's sequence diagram grows in the
-meantime. Commands and their output are the same as with `faultline debug --live --do`.
+meantime. Commands and their output are the same as in the non-interactive debugger (`faultline debug --live --do`).
 
 To keep input responsive, the diagram is rebuilt in a thread, and less often as rebuilding gets slower.
 """
@@ -36,7 +36,7 @@ _RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug
 
 
 class LiveDebugRun:
-    """Executes debugger commands on a live cluster. Calls `on_change(view)` after every change, as `DebugRun` does."""
+    """Executes debugger commands on a live cluster. Calls `on_change(view)` whenever the screen's data changes."""
 
     def __init__(self, debugger: LiveDebugger) -> None:
         self._debugger = debugger

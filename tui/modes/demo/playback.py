@@ -1,6 +1,7 @@
 """Replays two recorded runs of an incident in `faultline demo`, as if they were live.
 
-The presenter advances through the demo step by step. The broken and the fixed run each start at the step that shows it.
+There is one run per *variant*: the broken variant has the bug, and the fixed variant has the fix. The presenter
+advances through the demo step by step. A run starts to play when the presenter reaches the step about that run.
 Playback publishes its progress as `IncidentView`s, like a live run.
 """
 

@@ -1,4 +1,7 @@
-"""Pure functions that update the drill's UI state when the drill progresses or the focus moves."""
+"""Pure functions that update the UI state of an on-call drill when the drill progresses or the focus moves.
+
+A drill runs a service's workload repeatedly. Each run is a *batch*, and has its own logs.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,8 @@ from tui.state import UiState
 def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
     """Return the UI state adjusted to the drill's progress.
 
-    - Show the console while the drill is in progress, and the debrief afterwards. A switch resets the selection.
-    - If the selected batch (one run of the workload) does not exist, select the newest one.
+    - Show the on-call console during the drill, and the debrief afterwards. A change of screen resets the selection.
+    - If the selected batch does not exist, select the newest one.
     - Disable the keys that cannot act now, such as acknowledge before the first alert.
     """
     state = ui.mode_state(DrillState)
@@ -62,7 +65,7 @@ def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
 def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
     """Copy the selected log line into the UI state, so that it stays selected when the list of lines changes.
 
-    If no line is selected after the user has confirmed a search of all batches, select the newest match. The selection
+    If the user has searched the logs of all batches and no line is selected, select the newest match. The selection
     then stays on that line when newer matches arrive.
     """
     state = ui.mode_state(DrillState)

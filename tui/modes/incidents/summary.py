@@ -23,7 +23,10 @@ def describe_interrupted_runs(view: IncidentView) -> str:
 
 
 def summarize_verdicts(view: IncidentView) -> str:
-    """Return the incident's number and verdicts, such as "03 FAIL 10, PASS", or "" if there are none."""
+    """Return the incident's number and verdicts, or "" if no run has a verdict.
+
+    For example, "03 FAIL 10, PASS" means that incident 03 failed with 10 violations, and passed with the fix applied.
+    """
     results = [
         abbreviate_run_state(view, variant)[0]
         for variant in VARIANTS

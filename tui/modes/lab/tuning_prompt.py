@@ -1,6 +1,7 @@
-"""The prompt behind the `s` key, which steps through the values of the gossip and failure detector settings.
+"""The prompt that the `s` key opens, in which the user changes the gossip and failure detector settings.
 
-Each step sends a `tune` command. The prompt shows the value that the lab reports, never the one that was requested.
+The left and right arrow keys step through a setting's values, and each step sends a `tune` command. The prompt shows
+the value that the cluster reports, never the one that was requested.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _FIELD_NAMES = tuple(TUNABLE_PARAMETERS)
 
 
 def selectable_values(field: TunableParameter, tuning: Tuning) -> list[str]:
-    """Return the field's typical values and its current one. Quantities are in ascending order."""
+    """Return the typical values and the current value of the setting `field`. Numeric values are in ascending order."""
     current = tuning.format_value(field.name)
     if current in field.examples:
         return list(field.examples)

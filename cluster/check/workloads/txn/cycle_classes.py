@@ -33,7 +33,7 @@ G0: Automaton = (dict.fromkeys(_G0_KINDS, _START),)
 G1C: Automaton = (_NON_RW_TO_START,)
 G_NONADJACENT: Automaton = (_NON_RW_TO_START | _RW_TO_AFTER_RW, _NON_RW_TO_START)
 ANY_CYCLE: Automaton = (_NON_RW_TO_START | dict.fromkeys(ANTI_DEPENDENCIES, _START),)
-# This accepts a cycle that leads from `_START` to `_AFTER_RW`, which allows no second rw edge.
+# This accepts a cycle that leads from `_START` to `_AFTER_RW`. Such a cycle has exactly one rw edge.
 G_SINGLE: Automaton = (_NON_RW_TO_START | _RW_TO_AFTER_RW, dict.fromkeys(_NON_RW_KINDS, _AFTER_RW))
 
 

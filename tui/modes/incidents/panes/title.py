@@ -1,4 +1,8 @@
-"""The title row of the incident screens: the incident, the state of its broken and fixed runs, and the screen tabs."""
+"""The title row of the incident screens: the incident, the state of its two runs, and the screen tabs.
+
+There is one run per *variant*: the broken variant has the bug, and the fixed variant has the fix. A run's *time scale*
+is the factor by which it is slowed down.
+"""
 
 from __future__ import annotations
 
@@ -97,7 +101,7 @@ def _build_parts(
 
 
 def _has_separate_origins(view: IncidentView) -> bool:
-    """Return whether the displayed runs differ in seed or time scale, or only one is from this session."""
+    """Return whether the displayed runs differ in seed or time scale, or only one was started in this session."""
     origins = {
         (run.description.seed, run.description.scale, view.is_from_earlier_session(variant))
         for variant, run in view.runs.items()

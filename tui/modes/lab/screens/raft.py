@@ -13,12 +13,13 @@ from tui.shell.painter import Pane
 from tui.state import UiState
 
 LOGS_OVERHEAD_HEIGHT = 5  # the border, axis and legend of the RAFT LOGS pane, which also has one row per voter
-# Heights of the LEADERS pane: normally, when stacked, and on a wide terminal.
+# Heights of the LEADERS pane: normally, on a small terminal (where panes are stacked), and on a wide terminal.
 LEADERS_HEIGHT = 6
 LEADERS_HEIGHT_STACKED = 7
 LEADERS_HEIGHT_WIDE = 9
 BOTTOM_PANES_HEIGHT_MIN = 9  # minimum height of the bottom row of panes
-# A small terminal shows only the focused pane, and stacks it with these panes.
+# A small terminal cannot show all panes. This maps the focused pane's ID to the panes that are stacked with it.
+# The "why" pane explains what blocks commits.
 _SECONDARY_PANES_BY_FOCUSED = {"leaders": ("why",), "progress": ("leaders",), "why": ("leaders",)}
 
 

@@ -19,7 +19,8 @@ import psutil
 VALUE_BYTES: Final = 100
 KEY_COUNT: Final = 20_000
 CONNECTIONS_MAX: Final = 8
-# Enough distinct keys that caching does not inflate the result, and few enough to encode in advance.
+# The number of puts that are encoded in advance for each slot. It is small enough to make that practical, but covers
+# enough distinct keys that caching does not inflate the result.
 REQUESTS_PER_SLOT: Final = 64
 WARM_UP_S: Final = 1.0
 

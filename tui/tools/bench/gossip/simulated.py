@@ -27,7 +27,7 @@ _POLICY: Final = GossipPolicy()
 
 
 def measure_simulated(report_progress: Progress, cases: Sequence[Case], trials: int, seed: int) -> Iterator[CaseResult]:
-    """Run `trials` trials of each case in one cluster. All cases must have the same size."""
+    """Run `trials` trials of each case in one cluster. All cases must have the same cluster size."""
     cluster = GossipCluster(cases[0].nodes, _POLICY, seed)
     rng = SeededRng(seed, "origins")
     # A node's first round is followed by a random delay. After that, its rounds are evenly spaced.

@@ -3,7 +3,7 @@
 For example, 10 in row n1 (the *observer*) and column n2 (the *subject*) means that n1's copy of n2's state is 10
 heartbeats old. `lag_table` computes the values.
 
-Invariant: an observer without a current report, such as a paused node, is hatched and never shown as zero lag.
+Invariant: if an observer has stopped reporting its state, as a paused node does, its row shows `╱` and never zero lag.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ SPECIAL_VALUE_SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER_SEEN: "?", NO
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the lag matrix and its legend. In a small pane, each cell shows the worst of several pairs."""
+    """Return the lag matrix and its legend. In a small pane, a cell shows the worst lag of several nodes."""
     nodes = sorted_by_side(view, view.nodes)
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
