@@ -13,10 +13,11 @@ from scenarios.spec.parts import SpecTable
 
 
 class MetamorphicCase(SpecTable, frozen=True, kw_only=True):
-    """One case in an incident's `play.py`.
+    """One test case. An incident lists its cases as `METAMORPHIC` in its `play.py` module.
 
     Attributes:
-        overrides: The settings to change, relative to the variant `base`.
+        overrides: The settings to change, relative to `base`.
+        base: The configuration to start from: the incident's broken one or its fixed one.
         expect: The expected verdict.
         why: The reason for the expectation, which is shown to the user.
         min_violations: The run must have at least this many violations.

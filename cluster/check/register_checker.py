@@ -4,8 +4,10 @@ The register's initial value may be unknown: a history that starts with a read o
 already held 5. Each possible initial value is therefore a *candidate* with its own `IncrementalChecker`. A candidate
 that finds a violation is dropped, and the history is non-linearizable only if no candidate remains.
 
-To bound its work, an `IncrementalChecker` may give up, or may discard some possible linearizations. A violation that it
-finds after discarding any is only suspected. In both cases the verdict is "unknown".
+An `IncrementalChecker` bounds its work, so the verdict is "unknown" in two cases:
+- The checker gave up.
+- The checker discarded some possible linearizations and then found a violation. Such a violation is only *suspected*,
+  because a discarded linearization may have been valid.
 
 A *record* is an invocation or a completion, and its *position* is its index in the history.
 """
@@ -221,7 +223,8 @@ def _find_last_observations(operations: Sequence[Operation]) -> dict[Value, int]
 
 
 def _to_register_op(operation: Operation) -> RegisterOp:
-    """Convert an operation. Positions serve as times, and the operation's number as its process."""
+    """Convert an operation to the input format of `IncrementalChecker`."""
+    # Positions in the history serve as timestamps. The operation's number serves as its process ID.
     op = RegisterOp(
         operation.f, operation.number, operation.node, operation.invoked_at, operation.value, operation.expect
     )

@@ -38,14 +38,14 @@ from cluster.telemetry.traffic import (
 # An inbox is full once it exceeds either of these two limits.
 INBOX_MESSAGES_MAX: Final = 10_000
 INBOX_BYTES_MAX: Final = 8 * 1024 * 1024
-# A full inbox still accepts messages up to this multiple of its limits, because throttling takes effect only after the
-# current read, and never applies to clients and services.
+# A full inbox still accepts messages up to this multiple of its limits, for two reasons. Output that was already read
+# from a throttled node must still be queued, and clients and services are never throttled.
 _OVERFLOW_FACTOR = 3
 # A full inbox has *stalled* if its receiver has consumed nothing for this long. It then drops new messages instead of
 # throttling their senders. Otherwise a paused node would stop all the others, and two nodes that flood each other would
 # deadlock.
 STALL_TIMEOUT_US: Final[Micros] = SECOND
-# The name under which further message types are counted, once there are too many to count separately.
+# Messages are counted by type. Once there are too many types, all new types are counted together under this name.
 OTHER_TYPES: Final = "(other)"
 
 
@@ -120,7 +120,8 @@ class Network:
         is_frozen: Whether deliveries are suspended. Messages that are sent meanwhile stay in flight.
         should_hold: If set, called before each delivery. The message is held if it returns True.
         throttled: The throttled nodes, each with the full inbox that it sent to.
-        writable: The nodes that have new data in their inbox's buffer. The caller removes each node that it has served.
+        writable: The nodes that have new data in their inbox's buffer. The caller removes a node from this set when it
+            writes that data to the node's stdin.
     """
 
     def __init__(

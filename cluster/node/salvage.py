@@ -1,7 +1,8 @@
 """Reads the usable part of a damaged write-ahead log, for `log_repair` and `disaster_recovery`.
 
-Damage splits the log into undamaged *stretches*. A stretch is usable only if no earlier entry is missing: it must start
-the log, or a snapshot must cover all entries before it. The usable stretch with the highest index is recovered.
+Damage splits the log into undamaged *stretches*. A stretch is usable only if no earlier entry is missing: either it is
+at the beginning of the log, or a snapshot covers all entries before it. The usable stretch that reaches the highest
+index is recovered.
 
 For example, if entry 50 of 100 is damaged and there is no snapshot, entries 1 to 49 are recovered.
 
@@ -91,7 +92,9 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
 
 
 def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal_replay.Replay, int]]:
-    """Replay the log's files, and yield each stretch with the size of the incomplete write at its end, or 0.
+    """Replay the log's files, and yield `(stretch, torn_bytes)` for each stretch.
+
+    `torn_bytes` is the size of the incomplete write at the end of the stretch, or 0 if there is none.
 
     After damage, append the error to `damage` and start a new stretch with the next file.
     """

@@ -40,8 +40,8 @@ from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCH_CHUNK_BYTES = 1 << 20
 _OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_START_PATTERN`
-# A frame whose timestamps do not fit those of the other frames counts as damaged. Excluding one such frame can reveal
-# another, so the scan is repeated, up to this many times. Ordinary damage needs two scans.
+# A frame with implausible timestamps counts as damaged. Excluding one such frame can reveal another, so the scan is
+# repeated, up to this many times. Ordinary damage needs two scans.
 _SCANS_MAX = 8
 
 
@@ -122,7 +122,7 @@ class _Index:
             self._events += len(batch)
 
     def implausible_frames(self) -> frozenset[int]:
-        """Return the offsets of the frames whose timestamps do not fit those of the other frames."""
+        """Return the offsets of the frames that are dated long before the lab started, or far ahead of all others."""
         return frozenset(
             self.frames[frame_index].offset for frame_index in find_batches_with_wrong_times(self._frame_times)
         )
@@ -279,7 +279,7 @@ class Recording:
 
     @cached_property
     def outline(self) -> Outline:
-        """The recording's chapters, such as a fault and its consequences, and the periods with and without a leader."""
+        """A table of contents: chapters (such as a fault and its effects) and periods with or without a leader."""
         return build_outline((number, self.event(number)) for number in self._chapter_events)
 
     def history(self) -> Iterator[HistoryLine]:

@@ -6,6 +6,8 @@ the leader. Every collection in a view is bounded and keeps its newest items.
 
 Timestamps are read from the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while the user
 freezes the lab and runs slower in slow motion.
+
+Where a field has `name=`, that name is its key in serialized form. Python code uses the attribute name.
 """
 
 from __future__ import annotations
@@ -63,7 +65,7 @@ class NodeView(msgspec.Struct, frozen=True):
     process: str = "starting"  # "starting" | "up" | "paused" | "down"
     pid: int = 0
     epoch: int = 0  # incremented for each process started for this node
-    since_us: Micros = 0  # when the process entered that state
+    since_us: Micros = 0  # when the process entered its current state
     reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
     side: int = 0  # the index of the node's side in `ClusterView.sides`; 0 without a partition
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
@@ -325,7 +327,7 @@ class ClusterView(msgspec.Struct, frozen=True):
         return self.tunings[-1].tuning if self.tunings else None
 
     def undoable_tuning(self, client: str) -> TuningChanged | None:
-        """Return the event of the client's newest `tune` command that has not been reverted, or None."""
+        """Return the newest unreverted `tune` command that the attached process `client` sent, or None."""
         return next((event for event in reversed(self.undoable_tunings) if event.by == client), None)
 
     def tuning_at(self, at_us: Micros) -> Tuning | None:

@@ -1,4 +1,4 @@
-"""Tracks a client's acknowledged writes, so that they can be verified after a heal.
+"""Tracks a client's acknowledged writes, so that they can be verified after the injected faults have ended.
 
 A *slot* is a key to which only this client writes, always with a higher number than before. If a slot later holds less
 than its last acknowledged number, an acknowledged write was lost.

@@ -19,7 +19,7 @@ class Choice(msgspec.Struct, frozen=True):
     """A candidate root cause.
 
     Attributes:
-        id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
+        id: The id of its `Diagnosis`, prefixed with the incident's name and "/" if it is from another incident.
         former_texts, former_ids: Its texts and ids in earlier versions of faultline, oldest first.
     """
 
@@ -48,7 +48,11 @@ class Menus(NamedTuple):
 def pick_incident_choices(
     spec: IncidentSpec, others: Iterable[IncidentSpec], seed: int, level: int, count: int, rng: random.Random
 ) -> Menus:
-    """Pick `count` choices for a drill of `spec`. If it has too few of its own, borrow root causes from `others`."""
+    """Pick `count` choices for a drill of the incident `spec`.
+
+    If `spec` lists too few diagnoses, add root causes from the incidents `others`. `seed` and the difficulty `level`
+    determine which wrong diagnoses are picked. `rng` determines the display order.
+    """
     correct = Choice.from_diagnosis(spec.drill.root_cause)
     own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
     similar = sorted(
@@ -68,7 +72,8 @@ def pick_incident_choices(
 def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:
     """Shuffle the current menu and the former one with the same permutation.
 
-    Both must start with the true root cause. It then keeps its menu letter, which older drill scripts rely on.
+    Both lists must start with the true root cause, so that it gets the same letter in both menus. Older drill scripts
+    select it by that letter.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)

@@ -2,6 +2,9 @@
 
 The log holds the result of each batch (one run of the service's workload), the alerts, the trainee's actions, and the
 remarks and pauses of an instructor, if there was one.
+
+A batch's result counts *violations*, such as duplicate charges. The result can be *invalid*, for example because the
+machine was overloaded.
 """
 
 from __future__ import annotations
@@ -83,7 +86,8 @@ class DrillLog(msgspec.Struct, frozen=True):
     Attributes:
         actions: The trainee's actions.
         unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
-        target_multiplier: The factor by which the target times are scaled for the difficulty level and the time scale.
+        target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
+            for the speed at which the drill ran.
         rules_version: The version of the scoring rules.
         rubric: Used only by version 2 of the scoring rules.
         pauses: The periods that do not count towards any response time.

@@ -1,6 +1,7 @@
 """The graded result of a drill: its points, its response times and the reason for each lost point.
 
 The 100 points are divided into *parts*, such as diagnosis and recovery. `scenarios.drill.rules` awards them.
+A *target time* is the time within which the trainee should complete a response, such as acknowledging the page.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ class CustomerImpact(msgspec.Struct, frozen=True):
     """The customer impact of a drill, measured per batch (one run of the service's workload).
 
     Attributes:
-        violations: The total number of violations.
+        violations: The total number of violations, such as duplicate charges.
         unmitigated_violations: The violations of one batch without any mitigation.
         late_relative_impact: The mean impact of the batches that started after the target time, where 1 is the impact
             of an unmitigated batch.
@@ -122,7 +123,7 @@ class Assessment(StrEnum):
     REPEATED = "repeated"  # the setting already had this value, or the same change was assessed before
     NEEDLESS = "needless"  # had no effect on the incident
     HARMFUL = "harmful"  # increased the impact
-    WRONG_REPAIR = "wrong_repair"  # the lab drill's `repair` operation, run with a wrong diagnosis
+    WRONG_REPAIR = "wrong_repair"  # in the Raft cluster drill, `repair` was run with a wrong diagnosis
 
 
 class AssessedChange(msgspec.Struct, frozen=True):
@@ -133,7 +134,13 @@ class AssessedChange(msgspec.Struct, frozen=True):
 
 
 class AssessedPin(msgspec.Struct, frozen=True):
-    """A pinned line (`4:ledger/payd:12`) with its text, or a pinned file, and whether it shows the incident."""
+    """A log line or log file that the trainee marked as evidence (*pinned*).
+
+    Attributes:
+        target: The file, or the line as `BATCH:FILE:LINE`, such as `4:ledger/payd:12`.
+        text: The text of a pinned line.
+        relevant: Whether the evidence shows the incident.
+    """
 
     target: str
     text: str

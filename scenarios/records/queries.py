@@ -1,4 +1,8 @@
-"""Queries over a run's records that the oracles of several incidents share."""
+"""Shared queries for the oracles, which check the records that an incident's run leaves behind.
+
+A client's *history* records its requests and their results. A service's *ledger* records what the service did. Each
+record is one `Line`.
+"""
 
 from __future__ import annotations
 

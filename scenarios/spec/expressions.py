@@ -15,9 +15,13 @@ the ledger of the process `payd`. The table shows each function, with short name
     distinct value reads by key                 for how many keys the processes' latest reads disagree on the `value`
     stale version reads by key than writes      how many reads have a lower `version` than an earlier write of the key
 
-The first source may have a filter, as in `ledger:refused where left > 0`. Commas list several fields (`by order,user`),
-or several sources in place of the second one. `A - B` subtracts one expression from another. If a run is slowed down by
-some factor, the results of `oldest` and `silence` are divided by that factor.
+Further syntax:
+- A function's first source may have a filter, as in `ledger:refused where left > 0`.
+- `by` accepts several fields, as in `by order,user`.
+- The second source may be a list of sources, as in `lacking orders by id in charges,refunds`.
+- `A - B` subtracts one expression from another.
+
+`oldest` and `silence` give seconds at normal speed. For example, in a run at half speed, 10 real seconds count as 5.
 """
 
 from __future__ import annotations
@@ -127,7 +131,7 @@ def parse_filtered_source(text: str) -> FilteredSource:
 
 
 def expression_errors(key: str, expression: str, processes: tuple[str, ...]) -> Iterator[str]:
-    """Yield the validation errors of a metric expression, each starting with `key`."""
+    """Yield the validation errors of a metric expression. Each starts with `key`, its location in the spec."""
     for text in _MINUS_OPERATOR.split(expression):
         yield from _term_errors(key, text, processes)
 

@@ -1,8 +1,10 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
-The command shows which settings fix an incident. It lists the results of the broken variant, the fixed variant, and the
-broken variant with one setting changed at a time. If the spec's `[matrix]` names two settings, it also runs every
-combination of their values, and shows those results in a `CrossTable`.
+The command shows which settings fix an incident. An incident has two predefined configurations, or *variants*: broken
+and fixed. The command runs both, and then the broken variant with one setting changed at a time.
+
+If `[matrix]` in the incident's spec names two settings, the command also runs every combination of their values, and
+shows those results in a `CrossTable`. Two values *conflict* if the spec does not allow them together.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from scenarios.verdict.run_summary import violations_by_rule
 _LINE_WIDTH = 80
 _COLUMN_SEPARATOR = "  "
 _NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
-_INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")
+_INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")  # "VACUOUS": the run did not exercise the incident's failure
 
 Overrides = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 

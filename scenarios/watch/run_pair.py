@@ -1,4 +1,4 @@
-"""`RunPair`: the broken and the fixed run of an incident, and the `Change` of a value between them."""
+"""Pairs an incident's *broken* run (with the bug) and *fixed* run (with the fix), to compare their values."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from scenarios.watch.run_view import RunView
 
 
 class RatedValue(msgspec.Struct, frozen=True):
-    """A value as it is displayed."""
+    """A value's display text, and whether the value is bad, neutral or good."""
 
     text: str = ""
     rating: Rating = msgspec.field(default=Rating.NEUTRAL, name="rank")
@@ -35,7 +35,7 @@ class RunPair(NamedTuple):
         return self.fixed.outcome is not None and self.fixed.outcome.verdict == "PASS"
 
     def build_change(self, broken: RatedValue, fixed: RatedValue) -> Change:
-        """Combine a value's two versions for display."""
+        """Return the `Change` to display, given the value in the broken run and the value in the fixed run."""
         # If a value is bad only in the fixed run and that run passed, the value did no harm. Show it as neutral.
         if self.fixed_run_passed and fixed.rating is Rating.BAD and broken.rating is not Rating.BAD:
             fixed = RatedValue(fixed.text)

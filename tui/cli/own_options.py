@@ -1,4 +1,8 @@
-"""Interprets the options of `faultline own`, including Maelstrom's spellings, and creates the log directories."""
+"""Parses the options of `faultline own` and creates its log directories.
+
+The command tests a user's own node program. It accepts option values in the syntax of Jepsen's Maelstrom, such as
+`--availability total`.
+"""
 
 from __future__ import annotations
 

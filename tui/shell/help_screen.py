@@ -1,4 +1,4 @@
-"""The help overlay: searchable keys by topic, and the legend of the current screen."""
+"""The help overlay: a searchable list of keys by topic, and a legend that explains the current screen's symbols."""
 
 from __future__ import annotations
 

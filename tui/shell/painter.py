@@ -1,6 +1,7 @@
 """`Painter`: computes the rows of a pane by calling its renderer.
 
-A renderer is the pure function `rows(view, ui, width, height)` of the module that `Mode.panes` names.
+Each pane has a module, which `Mode.panes` lists by pane name. The pane's *renderer* is the pure function
+`rows(view, ui, width, height)` in that module.
 
 Invariants:
 - A renderer is never called twice in a row with the same arguments.

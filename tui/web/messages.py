@@ -1,4 +1,4 @@
-"""Defines the JSON messages and the close codes of the WebSocket between the sharing server and its web page.
+"""Defines the JSON messages and the close codes of the WebSocket over which a screen is shared with a browser.
 
 The messages that carry screen content are defined in `tui.web.frames`.
 
@@ -74,7 +74,7 @@ class Paste(_Message, frozen=True):
 
 
 class Click(_Message, frozen=True):
-    """A click on a cell, counted from 0. `count` is 2 for a double click."""
+    """A click on a character cell, whose `column` and `row` count from 0. `count` is 2 for a double click."""
 
     column: _Column
     row: _Row
@@ -119,7 +119,8 @@ class Page(_Message, frozen=True):
         title: The title of the browser tab, which is repeated in the page's status bar.
         banner: A line of text in the status bar.
         accepts_input: Whether the viewer may send an `Input`. The server enforces this.
-        downloads: The names of the files that get a download button. This grants no access; `Link.downloads` does.
+        downloads: The names of the files that get a download button. A button grants no access: the server allows only
+            the files in `tui.web.links.Link.downloads`.
     """
 
     title: str = "faultline"

@@ -1,7 +1,8 @@
 """Reconstructs the state of a node's failure detector at any step of a traced run, for the debugger.
 
 The detector monitors other nodes, its *subjects*, and records a `SubjectSnapshot` for some or all of them whenever it
-is updated. Its state at a step is the newest snapshot of each subject, advanced to the time of the last update.
+is updated. Its state at a step consists of the newest snapshot of each subject. A snapshot that predates the last
+update is extrapolated to the time of that update: for example, the age of the subject's last heartbeat grows.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class DetectorView(msgspec.Struct, frozen=True):
 
 
 def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None:
-    """Return the detector of `node` after `step`, or None if its process is down or the trace does not show it."""
+    """Return the state of `node`'s detector as of `step`. Return None if the node is down or has no traced update."""
     updates = updates_since_snapshot(trace, node, step, DetectorUpdate)
     if not updates or trace.process_state(node, step) == "down":
         return None

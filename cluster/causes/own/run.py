@@ -38,7 +38,8 @@ from cluster.telemetry.events import (
 from cluster.telemetry.traffic import MessageRecord
 
 STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and its delivery or loss
-# Messages with the same sender, type and cause form one broadcast if they are sent within this time.
+# Messages form one broadcast if they are sent within this time and have the same sender, type and cause (such as the
+# request that triggered them).
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # An upper bound on the interval between two batches of the router's message log.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
@@ -62,7 +63,7 @@ class ObservedRun(LoggedRun):
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.
         reported_us: The host time up to which the router has reported all messages.
         undelivered: The traced messages that are in flight, or that an operator holds back, by ID.
-        untraced_count: The number of messages that were above the router's rate limit, and so are not traced.
+        untraced_count: The number of messages missing from the trace because the router's log is rate-limited.
     """
 
     injected_bugs: tuple[str, ...] = ()

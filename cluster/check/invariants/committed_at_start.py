@@ -1,6 +1,8 @@
 """Checks once, at lab startup, that the Raft logs on disk still contain every committed entry.
 
-For example, suppose that entry 40 was committed in an earlier lab, and two of the three logs now end at entry 30. A
+A lab (a local cluster) can start from the logs that a previous lab left on disk.
+
+For example, suppose that the previous lab committed entry 40, and two of the three logs now end at entry 30. A
 committed entry was durable on a majority, so this is a violation. No node can detect it alone, because a log that was
 emptied or cut between two entries looks valid. This check therefore compares the logs of all nodes.
 
@@ -101,5 +103,8 @@ def _find_missing_entries(
 
 
 def _can_elect_leader(membership: Membership, nodes: Collection[NodeId]) -> bool:
-    """Return whether `nodes` are a majority of the voters: during a membership change, of both the old and the new."""
+    """Return whether `nodes` are a majority of the voters.
+
+    During a membership change, they must be a majority of both the old and the new voters.
+    """
     return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.voter_sets)

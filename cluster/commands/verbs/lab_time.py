@@ -37,7 +37,7 @@ class Thaw(BaseCommand, frozen=True):
 
 
 class RunTo(BaseCommand, frozen=True):
-    """Runs the lab until the event `event` ("role leader": a leader is elected), then freezes it."""
+    """Runs the lab until `event` occurs, then freezes it. The only event is "role leader", the election of a leader."""
 
     event: str
 
@@ -92,6 +92,7 @@ def _parse_pace(line: Line) -> SetPace | StepPace:
 
 
 def _parse_resume(line: Line) -> Thaw | Resume:
+    """Parse `resume`. Alone, it resumes the whole lab (`Thaw`). With targets, it resumes paused nodes (`Resume`)."""
     return line.end_with(Resume(take_targets(line))) if line.words else Thaw()
 
 

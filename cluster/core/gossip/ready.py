@@ -13,7 +13,7 @@ from cluster.core.types import NodeId
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """Starts a round if `Gossip.deadline()` has been reached. It is harmless at any other time."""
+    """Starts a gossip round if `Gossip.deadline()` has been reached. It is harmless at any other time."""
 
 
 class GossipReceived(msgspec.Struct, frozen=True):
@@ -48,7 +48,7 @@ GossipInput = Tick | GossipReceived | SetKey | DeleteKey | RemoveNode
 class RumourReceived(msgspec.Struct, frozen=True):
     """This node received a new version of the rumour `key`, which the node `origin` published.
 
-    On the origin itself, `sender` is the origin too.
+    `sender` is the peer that passed the rumour on. If this node published the rumour itself, `sender` is this node.
     """
 
     key: str

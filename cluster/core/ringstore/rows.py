@@ -1,8 +1,9 @@
 """A node's rows in memory, with the hashes that replicas compare to find the rows that differ.
 
-Each row has a hash, its *digest*. A key's *token* is its position on the hash ring, and `Placement` divides the ring
-into numbered *ranges*. Each range is split into buckets, called *leaves* as in a Merkle tree. A leaf's hash is the XOR
-of the digests of its rows.
+A row maps column names to *cells*, which are timestamped values. Each row has a hash, its *digest*.
+
+A key's *token* is its position on the hash ring, and `Placement` divides the ring into numbered *ranges*. Each range is
+split into buckets, called *leaves* as in a Merkle tree. A leaf's hash is the XOR of the digests of its rows.
 """
 
 from __future__ import annotations
@@ -91,7 +92,7 @@ class Rows:
         }
 
     def rebuild_leaf_hashes(self, placement: Placement) -> None:
-        """Rebuild the leaf hashes for the ranges of a new placement."""
+        """Rebuild the leaf hashes after the ring's ranges have changed to those of `placement`."""
         self._placement = placement
         self._leaves = [[0] * LEAVES_PER_RANGE for _ in placement.ranges]
         for key, value in self._digests.items():

@@ -1,6 +1,7 @@
 """The base of the built-in workload clients, which send reads, writes and compare-and-sets to a real server.
 
-Keys and values are stored as plain text, so that the server's own tools show them as they appear in the history.
+Keys and values are stored as plain text, so that they look the same in the server's own tools as in the recorded
+history of operations. The workload's requests and responses are message bodies in the format of Jepsen's Maelstrom.
 
 Invariant: an error is reported as *definite* (known to have had no effect) only if the request was never sent, or if
 the server's error guarantees that the request changed nothing.

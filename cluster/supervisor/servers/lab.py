@@ -92,7 +92,9 @@ class ServerLab(UserNodeLab):
         self._start_adapter(adapter)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
-        """Handle the unexpected exit of a server or an adapter. `status` and `cause` are as in the base class.
+        """Handle the unexpected exit of a server or an adapter.
+
+        `status` and `cause` are fragments of the error message, such as "exited with status 1" and ": KeyError".
 
         During startup, the lab fails. Later, an adapter is restarted, and a server's crash is reported to the checkers.
         """

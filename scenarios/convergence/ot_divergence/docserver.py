@@ -3,15 +3,18 @@
 Runs as the process `docs` in the ot-divergence incident, in which the copies of a shared document diverge under
 concurrent edits.
 
-An operation is one edit of the text. A revision is the number of operations that the server has ordered so far.
+An *operation* is one edit of the text. The server orders the operations in an in-memory *log*, and applies them to its
+own copy of the text. A *revision* is the number of operations in the log.
 
-Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed variant (`save=revision_checked`): a
-save is accepted only if it matches the server's text. With `topology=p2p`, operations bypass the server, so its text
-does not include the edits.
+An editor saves by sending its whole text. The incident's `save` setting decides the result:
+- `last_wins` (the bug): the editor's text overwrites the saved document.
+- `revision_checked` (the fix): the save is accepted only if the editor's text equals the server's copy.
+
+With the setting `topology=p2p`, operations bypass the server, so the server's copy does not include the edits.
 
 The server records each operation in its ledger (an append-only file) before the editors can fetch the operation.
 
-Process args: `workload` (contains the initial draft).
+The document's initial text comes from `process.args["workload"]`.
 """
 
 from __future__ import annotations

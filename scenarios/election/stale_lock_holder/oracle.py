@@ -4,8 +4,7 @@ Part of the stale-lock-holder incident, in which a paused payment worker charges
 
 Worker w1 locks every order and is then paused. Worker w2 acquires the expired locks and charges the orders.
 
-Coverage (required for a conclusive run): every order's lock passed from w1 to w2, and w1 sent its charges after its
-pause.
+A run is conclusive only if every order's lock passed from w1 to w2, and w1 sent its charges after its pause.
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
-"""Oracle: check that the payment service (payd) charged every payment once, and that the client learned of it.
+"""Oracle: check that the payment service (payd) charged every payment once, and confirmed it to the client.
 
-In the retry-double-charge incident, a checkout client retries payments without an idempotency key, so they are charged
-twice. Two faults provoke the retries: the responses to ten payments are dropped, and five other payments are delayed
-inside payd until the client times out.
+In the retry-double-charge incident, payments are charged twice because a checkout client retries them without an
+idempotency key.
+
+Two faults provoke the retries: the responses to ten payments are dropped, and five other payments are delayed inside
+payd until the client times out.
 
 The oracle compares payd's ledger with the responses that the client received. These are violations:
 - A payment is charged twice, or is confirmed without a charge.

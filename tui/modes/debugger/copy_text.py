@@ -1,4 +1,4 @@
-"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+"""Formats the debugger's selected message for the clipboard, including text that the panes truncate on screen."""
 
 from __future__ import annotations
 

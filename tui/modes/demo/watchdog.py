@@ -1,4 +1,7 @@
-"""Detects live runs that would spoil a demo: they are too slow, do not start, or have an unexpected verdict."""
+"""Detects problems that would spoil a demo, in which a presenter runs incidents live for an audience.
+
+A run is a problem if it is too slow, does not start, or ends with an unexpected verdict.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS
 from tui.modes.incidents.view import IncidentView
 
-START_TIMEOUT_S = 10  # how long to wait for a run to start after its step is reached
+START_TIMEOUT_S = 10  # how long a run may take to start once the presenter has advanced to it
 LIVE_RUN_MAX_S = 60  # the longest run to show live; a busy machine scales up all of a run's timings
 
 

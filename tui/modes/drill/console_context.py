@@ -29,7 +29,7 @@ _CONFIRMATIONS: dict[str, str] = {
 
 
 class Drill(Protocol):
-    """The drill that the controller drives. `tui.modes.drill.handle.DrillHandle` implements it."""
+    """The running drill, as the console uses it. `tui.modes.drill.handle.DrillHandle` implements it."""
 
     view: DrillView
     on_change: Callable[[DrillView], None]  # called after every change of `view`
@@ -44,7 +44,7 @@ class Drill(Protocol):
 
 
 class ConsoleContext:
-    """Gives access to the store, the dashboard and the drill."""
+    """Gives access to the UI state (`store`), the terminal application (`dashboard`) and the running `drill`."""
 
     def __init__(self, context: Context, drill: Drill) -> None:
         self.store = context.store

@@ -1,4 +1,4 @@
-"""The keys and footer of the incidents mode."""
+"""The key bindings (*actions*) and the footer of the screens that list and run incidents."""
 
 from __future__ import annotations
 
@@ -260,7 +260,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the scopes whose actions are available on the current screen."""
+    """Return the active scopes. A scope is a named group of actions that are available together, such as "catalog"."""
     if ui.screen != "run":
         return SHELL_SCOPES | {"incidents", "catalog"}
     state = ui.mode_state(IncidentState)

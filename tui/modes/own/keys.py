@@ -1,7 +1,7 @@
 """The keys and footer of the Live and Faults screens for user-supplied nodes.
 
-These screens reuse those keys of the built-in lab that work with any node program. They add one key, which ends the run
-and performs the final checks.
+Most keys are shared with the built-in lab, which runs faultline's own nodes. Only the keys that work with any node
+program are included. One additional key ends the run and performs the final checks.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _DESCRIPTIONS = {
     "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
     "live": "Nodes, links, checks, stderr and events.",
 }
-# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
+# The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS = (
     {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},

@@ -215,7 +215,7 @@ async def _run_host(home: Path, incident: str, batches: int) -> AsyncIterator[as
 
 
 async def _read_links(host: asyncio.subprocess.Process) -> list[str]:
-    """Return the responders' links, which the host prints first."""
+    """Return the URLs at which the responders join the drill. The host prints them before any other URLs."""
     assert host.stderr is not None
     links: list[str] = []
     last_line = ""

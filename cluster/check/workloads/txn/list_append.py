@@ -1,8 +1,8 @@
 """Infers the dependencies between transactions that append to lists, and adds them to the dependency graph.
 
 A read reveals the order of appends. For example, a read of [1, 2] shows that the transaction that appended 1 preceded
-the one that appended 2. In a valid history, every read of a key is a prefix of the key's *longest read*, so that read
-gives the whole known order. Committed appends that it lacks come after all its elements.
+the one that appended 2. In a valid history, every read of a key is a prefix of the key's *longest read*, which
+therefore gives the whole known order. Committed appends that the longest read lacks come after all of its elements.
 
 Transaction B depends on transaction A in one of three ways:
 - ww (write-write): B appended after A's append.
@@ -116,9 +116,9 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
 
 
 def _add_read_dependency(history: KeyHistory, read: Read, graph: Graph, log: AnomalyLog) -> bool:
-    """Add the wr dependency of a read. Return whether the list is empty or ends with a committed final append.
+    """Add the wr dependency of a read.
 
-    An append is final if its transaction did not append to the key again.
+    Return True if the list is empty, or if it ends with a committed transaction's last append to this key.
     """
     if not read.value:
         return True

@@ -1,8 +1,11 @@
 """Draws the debugger's TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
 
 Each node has a vertical *lifeline*. A message from n1 to n2 is an arrow between their lifelines, in the row in which
-the message is delivered. Other rows show faults, state changes, or a *fold* of collapsed routine messages. Glyphs mark
-the selected row (`▸`), its causes (`↑`) and its effects (`↓`), so that the diagram is readable without colour.
+the message is delivered. Other rows show faults or state changes. A *fold* is one row that stands for many repetitive
+messages, such as heartbeats.
+
+Glyphs mark the selected row (`▸`), its causes (`↑`) and its effects (`↓`), so that the diagram is readable without
+colour.
 
 The module uses these types:
 - A `DiagramRow` is the content of one row. Drawing it gives a `Row`, which is a line of styled text.
@@ -40,9 +43,9 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, window_around
 
-_TIMESTAMP_WIDTH = 7  # in cells
+_TIMESTAMP_WIDTH = 7  # in terminal columns
 _MARK_X = 8  # x position of the selection, cause or effect mark
-_GUTTER_WIDTH = 10  # cells left of the diagram, for the timestamp and the mark
+_GUTTER_WIDTH = 10  # terminal columns left of the diagram, for the timestamp and the mark
 HEADING_INTERVAL_ROWS = 40  # rows between repeated headings in an export
 _COMPARISON_CONTEXT_ROWS = 3  # rows shown above the selection when two branches are compared
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
@@ -327,7 +330,8 @@ def _draw_message(
 
     Args:
         arrowhead: A glyph to draw instead of the normal arrowhead, for a message that was not delivered.
-        endpoint_nodes: The nodes at which the row's arrows begin or end. No crossing is drawn on their lifelines.
+        endpoint_nodes: The nodes at which the row's arrows begin or end. Where this arrow passes the lifeline of any
+            other node, a crossing glyph is drawn.
     """
     start = layout.x_by_node[sent.sender]
     stop = layout.x_by_node[sent.receiver]

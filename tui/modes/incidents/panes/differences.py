@@ -1,8 +1,13 @@
-"""The differences pane, which explains the result once an incident's broken and fixed runs have both finished.
+"""The differences pane, which compares an incident's *broken* run (with the bug) and *fixed* run (with the fix).
 
-From top to bottom, it shows the root cause, a table of the values that differ between the runs, the counters (single
-values for a whole run), the settings of the fix, and the incident's lesson. `scenarios.watch.differences` computes the
-differences; this module lays them out.
+Once both runs have finished, the pane shows, from top to bottom:
+- The root cause.
+- A table of the values that differ between the runs, such as the number of charges for each order.
+- The *counters*, which are single values for a whole run.
+- The settings of the fix.
+- The *lesson*, a short conclusion from the incident's spec.
+
+`scenarios.watch.differences` computes the differences; this module lays them out.
 
 Invariants:
 - A table column is never truncated. Columns that do not fit are omitted, and their number is shown.
@@ -28,7 +33,7 @@ from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
 _MARK_BY_RATING = {Rating.BAD: (" ✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: (" ✓", "good")}
-# The maximum width of the row names at the start of a table line.
+# A table line can stand for several items, such as orders, and starts with their names. This limits the names' width.
 _ROW_NAMES_WIDTH_MAX = 30
 _NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
 _COLUMN_GAP = 2
