@@ -146,11 +146,14 @@ class RunTrace:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def protocol_index(self, kind: type[IndexT]) -> IndexT:
-        """Return a protocol's own index of the turns, such as Raft's `LogReplay`. `Explainer.indexes` lists them."""
+        """Return a protocol's own index of the turns, such as Raft's `LogReplay`.
+
+        `kind` is one of the classes that the protocol lists in `Explainer.indexes`.
+        """
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
-        """Return a copy that starts at `step`, with a snapshot of the nodes and active faults for the earlier part."""
+        """Return a copy without the steps before `step`. The copy starts with the nodes' state and active faults."""
         trimmed = RunTrace(self.protocols)
         trimmed.first_step = step
         fields = self.protocols.state_fields
@@ -214,7 +217,7 @@ class RunTrace:
         return self._turns_of_node.keys()
 
     def process_state(self, node: NodeId, step: int) -> str:
-        """Return a process's state after `step`: "up", "paused", "down", or "starting" before any event."""
+        """Return a process's state as of `step`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
         position = bisect_right(states, step, key=itemgetter(0))
         return states[position - 1][1] if position else "starting"
@@ -250,11 +253,11 @@ class RunTrace:
         return next((gap for gap in reversed(self._gaps.get(node, ())) if gap.overlaps(since_step, until_step)), None)
 
     def gap_at(self, node: NodeId, step: int) -> Gap | None:
-        """Return the gap that hides the state of `node` after `step`, or None if that state is known."""
+        """Return the gap that hides the state of `node` as of `step`, or None if that state is known."""
         return self.find_gap(node, step, step)
 
     def gap_before(self, turn: Turn) -> Gap:
-        """Return the gap that ended when tracing began or resumed with the snapshot turn `turn`."""
+        """Return the gap that ends at `turn`, which must be the snapshot turn with which tracing began or resumed."""
         return next(gap for gap in self._gaps[turn.node] if gap.resumed_step == turn.step)
 
     # ---- causes -------------------------------------------------------------------------------------------------
@@ -342,7 +345,7 @@ class RunTrace:
         return self._value_set_by(self._recorded_change_before(turn, field), field)
 
     def int_value(self, node: NodeId, field: str, step: int) -> int:
-        """Return the value of a numeric field after `step`."""
+        """Return the value of a numeric field as of the end of `step`."""
         return int(self.value(node, field, step) or 0)
 
     def changes_on_all_nodes(self, field: str) -> list[Turn]:
@@ -350,7 +353,7 @@ class RunTrace:
         return [turn for (_, changed), turns in self._changes.items() if changed == field for turn in turns]
 
     def value(self, node: NodeId, field: str, step: int) -> Value:
-        """Return the value of a node's field after `step`."""
+        """Return the value of a node's field as of the end of `step`."""
         return self._value_set_by(self.last_change(node, field, step), field)
 
     def _value_set_by(self, turn: Turn | None, field: str) -> Value:

@@ -17,10 +17,10 @@ WITNESS_OPS_MAX = 64  # the most operations that a witness lists
 
 
 class RecentOperations:
-    """The latest operations on one key since it last had only one possible value.
+    """The latest operations on one key. The checker clears them whenever the key's value is certain.
 
     Attributes:
-        earlier_count: The number of operations before those.
+        earlier_count: The number of earlier operations, which are no longer kept.
     """
 
     __slots__ = ("earlier_count", "operations")

@@ -36,8 +36,8 @@ HIGH_CONCURRENCY = 32
 HIGH_CONCURRENCY_CONFIGS_MAX = 64
 HIGH_CONCURRENCY_STEPS_MAX = 500
 
-# An approximate tracker starts to discard configurations, or identical operations with an unknown outcome, when it has
-# more than this many.
+# With `approximate=True`, a `ConfigurationTracker` starts to discard data above these limits. The first limit counts
+# configurations. The second counts identical indeterminate operations, such as repeated write(2) calls that timed out.
 APPROXIMATE_CONFIGS_MAX = 16
 APPROXIMATE_INDETERMINATE_MAX = 16
 
@@ -185,7 +185,9 @@ class ConfigurationTracker:
             self.is_incomplete = True
 
     def _prune(self, configs: ConfigurationSet) -> ConfigurationSet:
-        """Remove each configuration that allows no continuation of the history beyond those that another one allows.
+        """Remove redundant configurations.
+
+        Configuration B is redundant if another configuration allows every future history that B allows.
 
         Raise `SearchLimitExceeded` if too many remain.
         """

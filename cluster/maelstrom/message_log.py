@@ -1,7 +1,7 @@
 """Records messages for the UI's timeline, up to a rate limit.
 
-A `MessageRecord` holds a message's state (in flight, held, delivered or dropped) and its *cause*. For example, the
-cause of a response is its request, and the cause of a heartbeat is a timer.
+A `MessageRecord` holds a message's state (in flight, held back by the user, delivered or dropped) and its *cause*. For
+example, the cause of a response is its request, and the cause of a heartbeat is a timer.
 """
 
 from __future__ import annotations
@@ -52,7 +52,8 @@ class MessageLog:
 
         Args:
             cause_id: The ID of the message that led to this one, or 0.
-            cause_kind: Why the message was sent: "input", "timer", "client", "manual" or "duplicate".
+            cause_kind: Why the message was sent: "input" (the node had received a message), "timer", "client", "manual"
+                (the user sent it) or "duplicate".
         """
         self.budget -= 1
         message.is_logged = True

@@ -26,7 +26,7 @@ class RttEstimator:
         self._pending_samples: dict[tuple[NodeId, bool], tuple[int, Micros]] = {}
 
     def record_sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
-        """Start a sample for a heartbeat or SYN. Appends with entries are skipped: they include a disk write."""
+        """Start a sample for a heartbeat or SYN. Skip appends with entries, whose responses wait for the disk."""
         kind = type(message)
         if kind is AppendEntries and not message.entries:  # type: ignore[union-attr]
             self._begin_sample((to, False), message.seq, now_us)  # type: ignore[union-attr]

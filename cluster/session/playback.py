@@ -194,7 +194,7 @@ class Playback:
         return self.recording.event_count
 
     def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
-        """Return the event count at which the previous matching log line appears, or 1 if there is no such line."""
+        """Return the event count at which the previous matching log line appears, or else 1 (the first event)."""
         # Log lines are derived by applying events to a view, so replay forward from each checkpoint, newest first.
         until = self._event_count - 1
         for checkpoint in sorted((count for count in self._checkpoints if count <= until), reverse=True):
@@ -271,5 +271,8 @@ class Playback:
         return min(at_us + round((time.monotonic() - wall_s) * 1e6 * self.speed), self.recording.ended_us)
 
     def _move_anchor(self) -> None:
-        """Measure from the current playback time from now on. Call this before a pause, a resume or a speed change."""
+        """Save the current wall-clock time and playback time, from which later playback times are computed.
+
+        Call this before a pause, a resume or a speed change.
+        """
         self._anchor = (time.monotonic(), self._playback_timestamp_us())

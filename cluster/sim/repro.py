@@ -26,7 +26,7 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
 
 # The version of the file format. Each version added something:
-# 2: scripts.
+# 2: command scripts (`Setup.script`).
 # 3: debugger actions (`Setup.overrides`), and runs without a violation.
 # 4: `simulator_revision`, `Setup.script_revision` and `recording`.
 # 5: the gossip rate, tuning and workload.
@@ -104,7 +104,7 @@ def encode_repro(repro: Repro) -> bytes:
 
 
 def decode_repro(data: bytes, name: str) -> Repro:
-    """Decode a repro of any version, in any common text encoding.
+    """Decode a repro of any version, in any common text encoding. `name` is the file name for error messages.
 
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
@@ -146,7 +146,7 @@ def _hash_setup(setup: dict[str, Any]) -> str:
 
 
 def _validate(setup: Setup) -> None:
-    """Parse every line of the setup. Raise `UsageError` if one is invalid."""
+    """Check the setup, including its fault schedule, script and debugger actions. Raise `UsageError` if invalid."""
     check_setup(setup)
     if setup.schedule is not None:
         list(iter_schedule(setup, sample_environment(setup)))

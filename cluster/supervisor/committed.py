@@ -1,7 +1,8 @@
 """Saves the term and index of the newest committed Raft entry in a lab's data directory.
 
-A later lab that starts from the same directory compares its nodes' logs with the saved entry, to detect lost entries.
-Comparing the logs only with each other could not reveal a loss that affects all nodes equally.
+A *lab* is one run of a local cluster. A later lab that starts from the same directory compares its nodes' logs with the
+saved entry, to detect lost entries. Comparing the logs only with each other could not reveal a loss that affects all
+nodes equally.
 
 Invariants:
 - The stored entry was committed when it was written. The logs may hold later commits.
@@ -57,7 +58,7 @@ class CommittedProgress:
             self._newest = max(known, CommittedEntry(event.term, event.index))
 
     def save(self) -> None:
-        """Replace the file atomically. Ignore write errors: the nodes report a full disk."""
+        """Replace the file atomically. Ignore write errors, because the nodes already report a full disk."""
         if self._newest == self._saved:
             return
         temporary = self._directory / f"{_FILE_NAME}.new"

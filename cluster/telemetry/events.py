@@ -7,8 +7,9 @@ Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
 - Periodic events may be dropped, and the drops are counted. The loss of an event that a safety check depends on is
   reported as `TelemetryLost`.
-- Recordings store an event's tag and field order, so neither may change. `faultline export` writes its names, so a
-  renamed class keeps its old name in `exported_names`, and a renamed field in `msgspec.field(name=...)`.
+- Recordings store an event's tag and field order, so neither may change.
+- `faultline export` writes class and field names, so its output must survive a rename. Keep a class's old name in
+  `exported_names`, and a field's old name in `msgspec.field(name=...)`.
 """
 
 from __future__ import annotations

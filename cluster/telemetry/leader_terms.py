@@ -17,7 +17,7 @@ from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 
 
 def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[LeaderTerm], bool]) -> ClusterView:
-    """End, at `at_us`, every open leader term for which `should_end` is true."""
+    """End, at `at_us`, every leader term that has not ended yet and for which `should_end` is true."""
     leader_terms = tuple(
         replace(term, ended_us=at_us) if not term.ended_us and should_end(term) else term for term in view.leader_terms
     )
@@ -36,7 +36,7 @@ def record_resignation(view: ClusterView, node: NodeId, at_us: Micros, reason: s
 
 
 def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
-    """Return whether the node's process was paused at `at_us`, according to the retained log."""
+    """Return whether the node's process was paused at `at_us`, according to the event lines in `view.log`."""
     process_kinds = ("START", "UP", "PAUSE", "DOWN")
     last = next(
         (

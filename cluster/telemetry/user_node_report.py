@@ -1,8 +1,9 @@
 """Derives the verdict of a run of user-supplied nodes (`faultline own`), and builds the run's JSON report.
 
-The *verdict* is an exit code with a reason. It depends on the results of the script's lines and of the checks,
-including the *final checks* of the complete client history. A run is *vacuous* if it proves nothing even though no
-check failed, for example because no operation succeeded.
+The *verdict* is an exit code with a reason. It depends on the checks, including the *final checks* of the complete
+client history. If the user gave a script of timed commands, it also depends on the result of each line.
+
+A run is *vacuous* if it proves nothing even though no check failed, for example because no operation succeeded.
 """
 
 from __future__ import annotations

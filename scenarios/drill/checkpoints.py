@@ -26,7 +26,10 @@ from scenarios.spec.model import IncidentSpec
 
 
 def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:
-    """Claim the newest resumable drill (with `seed`, if given) by renaming its file. Return None if none exists."""
+    """Claim the newest resumable drill (with `seed`, if given) by renaming its checkpoint file.
+
+    `folder` is the directory that holds the checkpoints. Return None if no drill can be resumed.
+    """
     for path, drill in reversed(list_resumable(folder)):
         if seed in (None, drill.log.plan.seed) and drill.resume_state is not None:
             claimed = _checkpoint_path(path.parent)

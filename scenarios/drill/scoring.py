@@ -2,8 +2,8 @@
 
 Invariants:
 - The score is a pure function of the log and, under version 1 only, of the target times in the incident's `DrillSpec`.
-- A batch (one run of the service's workload) without a valid result is not scored. If that applies to more than a third
-  of the batches, the drill has no score.
+- A batch (one run of the service's workload) without a valid result is not scored. If more than a third of the batches
+  have no valid result, the drill has no score.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def score_drill(log: DrillLog, drill_spec: DrillSpec) -> Score:
 
 
 def list_late_batches(log: DrillLog, drill_spec: DrillSpec) -> list[BatchResult]:
-    """Return the incident's batches that started after the target time, so that their impact costs points."""
+    """Return the incident's batches that started after the trainee's deadline. Their customer impact costs points."""
     return v1.list_late_batches(log, drill_spec) if log.rules_version == 1 else impact.list_late_batches(log)
 
 

@@ -6,7 +6,7 @@ notes the request's ID, and later drops or delays the response with that ID.
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.
 - A fault claims at most `ResponseFault.hits` responses, in the order of their requests. A claim counts towards that
-  limit even if the response never arrives. The proxy reports a claim only once the response has arrived.
+  limit even if the response never arrives. The proxy reports a dropped or delayed response only once it has arrived.
 - Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
@@ -40,7 +40,7 @@ class ResponseFaults:
         self._faults = tuple(faults)
 
     def claim(self, request: Request) -> ClaimedResponse | None:
-        """Claim the request's response for the first matching fault that is below its limit. Return None if none is."""
+        """Claim the request's response for the first matching fault that is below its limit, or return None."""
         for fault in self._faults:
             value = str(request.args.get(fault.field)) if fault.field else ""
             matches = value in fault.values and fault.method in ("", request.method)

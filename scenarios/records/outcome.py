@@ -25,7 +25,7 @@ def variant_name(variant: str) -> str:
 
 
 def format_incident_number(number: int) -> str:
-    """Format an incident's number as two characters. The number 0 (not built in) is shown as a dash."""
+    """Format an incident's number as two characters. Only built-in incidents are numbered; 0 is shown as a dash."""
     return f"{number:02}" if number else "--"
 
 
@@ -112,10 +112,11 @@ class AlertFired(msgspec.Struct, frozen=True):
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """The result of a run.
+    """The result of a run. A field's `name=` is its key in `verdict.json`.
 
     Attributes:
         settings: The settings at the start of the run.
+        scale: The multiplier of the incident's durations.
         coverage: Whether each coverage condition was met, by its stored key.
         error: The reason for an ERROR verdict; otherwise empty.
         manual_action_log: The user's manual actions during the run.

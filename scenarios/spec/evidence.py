@@ -13,8 +13,8 @@ The incident's oracle finds the violations. Each has *subjects*, which are the t
 ID, and *cites* the records that prove it. A process is *faulted* if a fault paused, terminated or restarted it, or
 skewed its clock.
 
-Where a spec writes an attribute under another key, its description gives that key, as in "(key `per`)". A field's
-`name=` may be an older spelling of the key; `scenarios.spec.aliases` makes both valid.
+A spec uses an attribute's name as its TOML key, unless the attribute's description gives another, as in "(key `per`)".
+`of` is an older spelling of `source`, and is still accepted (see `scenarios.spec.aliases`).
 """
 
 from __future__ import annotations
@@ -27,14 +27,15 @@ import msgspec
 from scenarios.spec.expressions import filtered_source_errors
 from scenarios.spec.parts import SpecTable, empty_text_errors, unknown_value_error
 
-FAULTED: Final = "faulted"  # the value of `EvidenceRule.gap_process` that means the faults instead of one process
+FAULTED: Final = "faulted"  # the value of `EvidenceRule.gap_process` that selects injected pauses and terminations
 
 
 class RecordSelection(SpecTable, frozen=True, kw_only=True):
     """The keys with which a table selects records: a source, and filters that apply in the order listed here.
 
     Attributes:
-        source: The records to start from, such as "ledger/payd:charged" or "ledger:refused where left > 0".
+        source: The records to start from. For example, "ledger/payd:charged" means the `charged` records in the file
+            `ledger/payd.jsonl`. "ledger:refused where left > 0" covers all processes, and tests the field `left`.
         subject_field (key `violating`): Keep the records in which this field holds a subject of a violation.
         faulted_process_field (key `faulted`): Keep the records in which this field names a faulted process.
         only_cited (key `cited`): Whether to keep only the records that a violation cites.
@@ -114,7 +115,10 @@ def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) ->
 
 
 def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
-    """Yield the validation errors of `[drill.detail]`. `baseline_variant` runs before the incident starts."""
+    """Yield the validation errors of `[drill.detail]`.
+
+    `baseline_variant` is the version of the service, broken or fixed, that runs while the service is still healthy.
+    """
     yield from empty_text_errors("drill.detail.question", detail.question)
     yield from _selection_errors("drill.detail", detail, processes)
     if detail.source and detail.answer_kind != "subject":

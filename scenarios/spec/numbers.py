@@ -10,7 +10,10 @@ from cluster.text.input_limits import SPEC_NUMBER_MAX
 
 
 def number_errors(value: object, key: str = "") -> Iterator[str]:
-    """Yield an error, starting with its key, for each number in a parsed spec that is `nan`, infinite or too large."""
+    """Yield an error for each number in a parsed spec that is `nan`, infinite or too large.
+
+    Each error starts with the number's path in the spec. `key` is the path of `value`, or "" for the whole spec.
+    """
     if isinstance(value, dict):
         for name, item in value.items():
             yield from number_errors(item, f"{key}.{name}" if key else name)

@@ -16,7 +16,10 @@ _VARIANTS = ("broken", "canonical")  # "canonical" is the stored name of the fix
 def format_incident_list(
     entries: Iterable[CatalogEntry], latest_by_slug: Mapping[str, Mapping[str, LatestVerdict]]
 ) -> str:
-    """Format the incidents by family. `latest_by_slug` holds the latest verdicts by slug and variant."""
+    """Format the incidents, grouped by family of failure.
+
+    `latest_by_slug[slug][variant]` is the latest verdict of the broken or fixed variant of the incident named `slug`.
+    """
     lines: list[str] = []
     family = ""
     for entry in entries:

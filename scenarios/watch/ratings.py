@@ -48,7 +48,10 @@ def rate_cell(run: RunView, row_name: str, column_index: int) -> Rating:
 
 
 def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[CellRef]:
-    """Return the cells and counters that are bad with and without the fix, and so result from the injected fault."""
+    """Return the cells and counters that are bad both with and without the incident's fix.
+
+    Such values result from the injected fault itself, not from the bug.
+    """
     if broken.view_spec != fixed.view_spec:
         return frozenset()
     cells = {CellRef(name, i) for name, row in broken.rows.items() for i in row}

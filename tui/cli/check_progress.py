@@ -1,7 +1,7 @@
 """Progress output for `faultline check`, on standard error.
 
-A terminal gets one updating line, which is erased before the report. Other streams get an occasional line. Short checks
-print no progress.
+On a terminal, one line is updated in place, and is erased before the report. In a file or pipe, a new line is printed
+every 10 seconds. Short checks print no progress.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The `--metrics PORT` option, and the hooks through which a command exports its lab or drill.
+"""The `--metrics PORT` option, and the hooks through which a command exports the metrics of its lab or drill.
 
 The option starts a Prometheus metrics server, which is stored in the click context and stops when the command ends. The
 hooks are the `export_*` functions. Without the option, they do nothing, and the metrics code is not imported.

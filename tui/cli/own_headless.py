@@ -49,7 +49,8 @@ class OutputOptions(NamedTuple):
 def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
     """Run the lab up to `runs_max` times, until one run does not pass. Print the reports and return the exit code.
 
-    With `as_json`, only the last report is printed.
+    `steps` is the user's script: the commands to execute in each run, with their times. With `output.as_json`, only the
+    last report is printed.
     """
     assert spec.user_nodes is not None
     document: dict[str, Any] = {}

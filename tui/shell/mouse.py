@@ -1,4 +1,4 @@
-"""Routes mouse clicks to the key row or to the current mode."""
+"""Routes mouse clicks to the footer's key hints, or to the current mode (such as the lab or the debugger)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.widgets.rows import RowPane
 
 
 def handle_click(message: RowPane.Clicked, screen: ModeScreen, context: Context, keyboard: Keyboard) -> None:
-    """Run the action under a click in the key row. Elsewhere, focus the pane and pass the click to the current mode."""
+    """Run the action of a clicked key hint. For any other click, focus the pane and pass the click to the mode."""
     store = context.store
     if message.pane == "keys":
         name = action_at(context.modes, store.ui, screen.size.width, message.column)

@@ -1,4 +1,6 @@
-"""The MQTT client of an incident's processes, built on aiomqtt. Import it only in processes that need it.
+"""The MQTT client that processes use in an incident (a scripted failure scenario).
+
+It is built on aiomqtt. Import this module only in processes that need it.
 
 QoS (quality of service) 0, 1 and 2 mean delivery at most once, at least once and exactly once.
 
@@ -94,7 +96,8 @@ class MqttClient:
 async def check(url: str) -> int:
     """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`.
 
-    Every backend's `check` returns the server's minimum lease TTL. MQTT has no leases, so this one returns 0.
+    Return 0. The `check` functions of other backends, such as etcd, return the server's minimum lease TTL, but MQTT has
+    no leases.
     """
     name = f"{TOPIC_PREFIX}check:{secrets.token_hex(8)}"
     async with MqttClient(url, name) as client:

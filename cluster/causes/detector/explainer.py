@@ -163,7 +163,7 @@ class DetectorExplainer(Explainer):
         return StateListing(format_phi_table(rows), [claim for row in rows for claim in row])
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return the detector's whole state at `step` as a trace record, so that earlier steps can be discarded."""
+        """Return the detector's whole state at `step`. When the trace is trimmed, this replaces the earlier steps."""
         view = detector_at(trace, node, step)
         return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
 

@@ -1,7 +1,7 @@
 """Renders the debugger's output for user-supplied nodes as English text.
 
-The functions return either a whole line, for a *claim* such as `FaultDropped`, or one part of a line about a `Turn`,
-which is one action of one node. Such a line has two parts:
+Each line of output states one *claim*, a fact about the run. For example, `FaultDropped` says that a fault dropped a
+message. A line about a `Turn` (one action of one node) has two parts, which are rendered separately:
 - The *input* says what prompted the action, as in "n1 sends m7 after receiving m5".
 - The *effects* say what changed, as in "acts as leader of term 3".
 

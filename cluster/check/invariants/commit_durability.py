@@ -8,7 +8,8 @@ A node overwrites entries when it truncates its log (`LogTruncated`). That is a 
 The last two cases compare the entry's term as well as its index. A node may hold a deposed leader's entry at an index
 where the cluster committed a different one, and overwriting that entry is correct.
 
-At lab startup, this monitor also checks that the logs on disk still contain every committed entry (`CommittedAtStart`).
+When a cluster starts from existing data, this monitor also checks that the logs on disk still contain every committed
+entry (`CommittedAtStart`).
 """
 
 from __future__ import annotations

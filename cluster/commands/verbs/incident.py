@@ -1,4 +1,4 @@
-"""Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text.
+"""Commands that exist only in incident runs: drop or delay responses, arm failpoints, and type into a text editor.
 
 An *incident run* executes a scripted failure scenario. A *failpoint* is a named place in a process's code at which a
 fault can be triggered.
@@ -31,9 +31,9 @@ _FIELD_FILTER = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
 
 class CallFilter(NamedTuple):
-    """Selects the next `hits` calls. If `field` names a request field, it does so once for each of the `values`.
+    """Selects the next `hits` calls. If `field` is set, selects `hits` calls for each of the `values`.
 
-    For example, `2 payment=p-01,p-02` selects four calls.
+    For example, `2 payment=p-01,p-02` selects two requests whose `payment` field is p-01, and two with p-02.
     """
 
     hits: int = 1
@@ -156,7 +156,7 @@ def _take_process(line: Line) -> str:
 
 
 def _parse_call_filter(line: Line) -> CallFilter:
-    """Parse the trailing `[N] [FIELD=V,V]`."""
+    """Parse the optional call count and field filter at the end of a command, such as `2 payment=p-01,p-02`."""
     hits = 1
     if line.words and line.words[0].text.isdigit():
         word = line.words.pop(0)

@@ -2,8 +2,8 @@
 
 A node's state has a *generation*, which increases on every restart, a *heartbeat*, which increases in every gossip
 round, and a set of keys. Each change to a key gets the next *version* number. A `Digest` says how recent a copy is,
-such as "n3 up to version 7", and a `Delta` updates a copy, such as with versions 8 and 9. An exchange has three
-messages: `Syn`, `Ack` and `Ack2`.
+such as "n3 up to version 7". A `Delta` carries the changes that the copy lacks, such as versions 8 and 9. An exchange
+has three messages: `Syn`, `Ack` and `Ack2`.
 
 A deleted key is sent as a *tombstone*, which each node purges after a grace period. A copy that has missed a purged
 tombstone must be *reset*: it discards its keys and receives them all again.
@@ -46,7 +46,8 @@ class Delta(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """An update to the receiver's copy of `node`'s state.
 
     Attributes:
-        gc_version: The version up to which the sender has purged tombstones. A copy that is older is reset.
+        gc_version: The version up to which the sender has purged tombstones. If the receiver's copy has not reached
+            this version, it may have missed a deletion, and is reset.
         keys: The changes after `from_version`, in version order. A copy that has not reached `from_version` ignores
             them, and takes only the heartbeat.
         max_version: The highest version in the sender's copy.

@@ -49,7 +49,7 @@ class RequestVoteResponse(msgspec.Struct, frozen=True, array_like=True, tag="v",
 
     Attributes:
         term: The requested term if the vote is granted, otherwise the voter's own term.
-        reason: Diagnostic text from `wire_text`.
+        reason: Why the vote was granted or denied, for diagnostics. The `wire_text` module defines the strings.
     """
 
     term: int
@@ -95,7 +95,8 @@ class AppendEntriesResponse(msgspec.Struct, frozen=True, array_like=True, tag="a
 class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
     """A chunk of the snapshot that ends at (`index`, `last_term`), starting at byte `offset` of `total` (§7).
 
-    A follower accepts only the next chunk in sequence. Without `data`, this is a heartbeat that requests the offset.
+    A follower accepts only the next chunk in sequence. A message without `data` is a heartbeat, which asks how many
+    bytes the follower has received.
     """
 
     term: int

@@ -4,7 +4,8 @@ A *token* is a position on the hash ring. An entry's *epoch* increases each time
 Merging keeps the newer of two entries, so nodes converge on the same ring in whatever order gossip arrives.
 
 Invariants:
-- Of two entries for a node, the one with the higher epoch wins. Within an epoch, the later status wins.
+- Of two entries for a node, the one with the higher epoch wins. Within an epoch, the status that comes later in
+  `MemberStatus` wins.
 - Suspicion is not part of the ring. It affects which replicas are contacted, but never which ranges they own.
 """
 

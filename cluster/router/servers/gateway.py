@@ -78,7 +78,7 @@ class Gateway:
             self._requests[message.src] = self._tasks.create_task(self._execute(message))
 
     def set_server_ready(self, node: NodeId, is_ready: bool) -> None:
-        """Record whether a server is ready. The workload uses it once its adapter, if it has one, is ready too."""
+        """Record whether a server is ready. A server with an adapter gets requests only when both are ready."""
         if is_ready:
             self._ready_servers.add(node)
         else:

@@ -1,4 +1,4 @@
-"""Checks that the acknowledged writes to slots survive until the final reads.
+"""Checks that acknowledged writes can still be read at the end of a run.
 
 A *slot* is a key that the workload writes only once (see `cluster.maelstrom.workloads.durable_kv`). The *final reads*
 read the slots back at the end of the run, and each of them must return the written value.

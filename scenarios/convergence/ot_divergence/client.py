@@ -67,7 +67,7 @@ class OtClient:
 
     @property
     def has_unsent_finish(self) -> bool:
-        """Whether the user has finished typing and no submission has reported that to the server yet."""
+        """Whether the user has finished typing and the server has not been notified yet."""
         return self._has_unsent_finish
 
     @property
@@ -91,9 +91,9 @@ class OtClient:
         self._has_unsent_finish = True
 
     def take_submission(self) -> Submission | None:
-        """Return the buffered edits as a submission for the caller to send, and mark them as in flight.
+        """Return the buffered edits as one message for the caller to send to the server, and mark them as in flight.
 
-        Return None if there is nothing to send, or if a submission is already in flight.
+        Return None if there is nothing to send, or if an operation is already in flight.
         """
         if self._in_flight is not None or not (self._buffered_keystrokes or self._has_unsent_finish):
             return None

@@ -35,7 +35,7 @@ ABNORMAL_RTT_MIN_MS = 50
 def build_ground_truth(
     fault: LabFault, observation: BatchObservation, alerting_s: int, fault_offset_s: float | None
 ) -> GroundTruth:
-    """Build the ground truth of a batch in the incident, which starts when `fault` is injected.
+    """Build the ground truth of a batch that ended after `fault` was injected.
 
     Args:
         observation: Holds the batch's log lines.

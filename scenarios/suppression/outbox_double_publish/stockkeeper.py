@@ -9,7 +9,8 @@ already processed are dropped.
 Invariants:
 - With `dedup_store=same_txn`, the decrement and the deduplication record commit in one transaction.
 - The service acknowledges an event only after its effect is durable, which gives at-least-once delivery.
-- A decrement that committed just before a crash is added to the ledger after the restart.
+- A decrement that committed just before a crash is added to the ledger after the restart. The ledger is the file that
+  records the service's effects, for the checks after the run.
 
 Process args:
     bus, qos: The message bus and its MQTT quality of service level ("1" or "2").

@@ -2,7 +2,7 @@
 
 Each incident has five *steps*:
 1. "question": Ask the audience what will happen.
-2. `BROKEN`: Run the incident's broken variant.
+2. `BROKEN`: Run the broken variant, the version of the system that has the bug.
 3. "remedies": Show the root cause and the candidate fixes.
 4. `FIXED`: Run the fixed variant.
 5. "lesson": Compare the two runs and show the lesson.
@@ -31,7 +31,7 @@ class DemoState(ModeState, frozen=True):
         agenda_cursor: The index of the selected agenda entry, or -1 if the agenda is closed.
         recorded_only: Whether to replay recordings instead of starting live runs.
         is_frozen: Whether the runs are frozen.
-        are_results_hidden: Whether to hide the results of runs that are being stopped and replaced.
+        are_results_hidden: True while runs are being stopped for a restart, so that no partial result is shown.
     """
 
     STEPS: ClassVar = ("question", BROKEN, "remedies", FIXED, "lesson")

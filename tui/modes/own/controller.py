@@ -128,7 +128,10 @@ class UserNodeController(LabController):
         return super().row_text()
 
     def pane_text(self, lines: int) -> str:
-        """Return the text to copy from the focused pane. For STDERR, this is the last `lines` visible lines in full."""
+        """Return the text to copy from the focused pane.
+
+        For STDERR, return the `lines` lines that end at the scroll position, without wrapping or truncation.
+        """
         if self._dashboard.focused_pane() != "stderr":
             return super().pane_text(lines)
         return "\n".join(line.text for line in stderr.visible_lines(self._store.view, self._store.ui)[-lines:])

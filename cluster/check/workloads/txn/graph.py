@@ -32,7 +32,8 @@ REALTIME: Final = 4
 RW_REALTIME: Final = 5
 KIND_NAMES: Final = ("ww", "wr", "rw", "process", "realtime", "rw")
 ANTI_DEPENDENCIES: Final = (RW, RW_REALTIME)
-# The edge kinds that apply, by the order of transactions that a consistency model requires ("" for none).
+# A consistency model may require transactions to follow process order, real-time order or neither (""). This table
+# gives the edge kinds to check in each case.
 KINDS_BY_ORDER: Final = {
     "": (WW, WR, RW),
     "process": (WW, WR, RW, PROCESS),
@@ -61,7 +62,7 @@ Edge = tuple[int, int, EdgeLabel | None]  # target, kind, label
 
 
 class Graph:
-    """The edges that leave each node. Transactions are numbered from 0, and junctions follow them."""
+    """The edges that leave each node. Transactions are numbered from 0, and junctions get the next numbers."""
 
     def __init__(self, transactions: Sequence[Transaction]) -> None:
         self.transactions = transactions

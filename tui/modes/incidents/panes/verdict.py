@@ -1,7 +1,7 @@
 """The verdict pane of the run screen: the selected run's verdict, metrics, coverage conditions and violations.
 
 Coverage conditions are the events that must occur for a run to pass. A violation is one instance of customer impact,
-such as a duplicate charge, and names the oracle's rule that it breaks.
+such as a duplicate charge, and names the correctness rule that was broken.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_conditions(outcome: Outcome, width: int, height: int) -> list[list[Row]]:
-    """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
+    """Render the coverage conditions. If not all fit, put unmet ones first and show how many are omitted."""
     entries = [(problem, " ! ", "bad", "bad") for problem in outcome.problems()]
     entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", "")))
@@ -82,7 +82,7 @@ def _render_conditions(outcome: Outcome, width: int, height: int) -> list[list[R
 
 
 def _render_violated_rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
-    """List the violated rules that fit completely, most frequent first, and count the rest."""
+    """List the violated rules that fit completely, most frequent first, and show how many are omitted."""
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
         summary = "   " + ", ".join(

@@ -60,7 +60,7 @@ def count_live_sets(view: ClusterView) -> int:
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
+    """Render one sentence per group of suspected or unknown nodes, and one sentence for all other nodes."""
     if not current_observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
     all_views = collect_opinions(view)
