@@ -76,4 +76,5 @@ def test_observer_has_no_key_that_sends_a_command(ui: UiState) -> None:
 
 def test_each_screen_has_a_digit_and_other_digits_are_unbound() -> None:
     assert {digit: MODES.for_key(digit, ARMED).name for digit in SCREENS} == SCREENS  # type: ignore[union-attr]
-    assert [MODES.for_key(digit, ARMED) for digit in "089"] == [None] * 3
+    tab_keys = {key for mode in MODES.modes for action in mode.actions if action.scope == "tabs" for key in action.keys}
+    assert {digit for digit in "0123456789" if MODES.for_key(digit, ARMED) is not None} <= tab_keys
