@@ -11,15 +11,16 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
     """Limits per key and across keys, which keep memory bounded in a run of any length.
 
     Attributes:
-        keys_max: The most keys that are checked at one time.
-        compacted_keys_max: The most idle keys of which only the value is kept (see `LiveChecker.compact_key`).
-        buffered_records_max: The most history records per key that may wait to be checked. Records wait while a read is
-            pending, and while many operations overlap (see `cluster.check.burst`).
-        read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the key's result
-            is unknown.
-        approximate: Whether to track fewer candidate linearizations, by dropping those that differ from another only in
-            operations with an unknown outcome (see `cluster.check.register`). This is faster, but a key with a
-            violation may then get the result unknown.
+        keys_max: The maximum number of keys that are checked at one time.
+        compacted_keys_max: The maximum number of compacted keys. An idle key is compacted by discarding everything but
+            its value (see `LiveChecker.compact_key`).
+        buffered_records_max: The maximum number of history records per key that may wait to be checked. Records wait
+            while a read is pending, and while many operations overlap (see `cluster.check.burst`).
+        read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the check of that
+            key is inconclusive.
+        approximate: Whether to track fewer candidate linearizations. If two candidates differ only in operations with
+            an unknown outcome, such as writes that timed out, one is dropped (see `cluster.check.register`). This is
+            faster, but the check of a key may then be inconclusive instead of reporting a violation.
     """
 
     keys_max: int = 20_000

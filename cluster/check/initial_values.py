@@ -58,8 +58,12 @@ def normalize_initial_value(value: Value, operations: Sequence[Operation], model
 def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[Value, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
-    A value that may have come from a failed write is left out, unless `is_excerpt` is set. Set it if `operations` are a
-    part of a longer history, in which an earlier operation may have written the same value.
+    A value that may have come from a failed write is left out. For example, if write(7) fails and a read then returns
+    7, accepting 7 as the initial value would hide that violation. "Failed" means that the store reported that the write
+    had no effect. It does not include an unknown outcome, such as a timeout.
+
+    Set `is_excerpt` if `operations` are only a part of a longer history. Such values are then kept, because an earlier
+    write may have stored them successfully.
     """
     has_appends = has_append(operations)
     found: dict[Value, None] = {None: None}
@@ -68,8 +72,6 @@ def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = Fal
         for value in (
             _values_before_appends(observed, observer.effective_by, operations) if has_appends else (observed,)
         ):
-            # Except in an excerpt, skip a value that a failed write tried to store before it was first observed.
-            # Otherwise, a failed write that took effect would be mistaken for the initial value.
             if value not in found and (is_excerpt or not _comes_from_failed_write(value, operations)):
                 found[value] = None
             if len(found) > INITIAL_VALUES_MAX:

@@ -1,10 +1,13 @@
 """Computes the values that annotate a *witness*, the few operations that demonstrate a linearizability violation.
 
 For the witness "write 1, write 2, read 1", it finds what the key held before "write 1", and that the read could only
-have returned 2. A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects. A
-value is possible if the surrounding history is linearizable when the operation observes that value.
+have returned 2. A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects.
 
 The parameter `recent_history` has all of the key's operations from shortly before the witness up to the violation.
+To keep the search fast, only a slice of it, an `Excerpt`, is checked.
+
+To find what a read could have returned, the module lists the *candidates*: the values that the key might have held at
+the time. It substitutes each for the read's result. A candidate is *possible* if the excerpt is then linearizable.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from cluster.check.operations import Operation, history_prefix
 from cluster.check.search import SearchLimitExceeded
 
 POSSIBLE_VALUES_MAX = 8
-# The number of preceding operations used to compute the values that an operation could have observed.
+# How many operations an excerpt includes before the read or CAS that is being tested.
 _SURROUNDING_OPERATIONS = 48
 
 
@@ -72,7 +75,7 @@ def _choose_initial_value(
     violation: KeyViolation,
     checker: BudgetedChecker,
 ) -> Value:
-    """Choose the value before a witness that begins at the start of the history.
+    """Choose the value before a witness that begins with the key's very first operation.
 
     Prefer a candidate that is consistent with every operation except the one that cannot be linearized.
     """
@@ -91,7 +94,7 @@ def _last_successful_value(earlier: Sequence[Operation]) -> Value:
 def find_possible_values(
     recent_history: Sequence[Operation], index: int, violation: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[Value, ...], bool]:
-    """Return the values that `recent_history[index]` could have observed, and whether the list is incomplete.
+    """Return the possible values for the read or CAS `recent_history[index]`, and whether the list is incomplete.
 
     Raise `SearchLimitExceeded` if the checker's budget runs out.
     """
@@ -114,7 +117,9 @@ def find_possible_values(
 def _observable_values(
     values: Iterable[Value], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterator[Value]:
-    """Yield each of `values` that the read or CAS `probe` could observe in a history with the operations `others`.
+    """Yield those of the candidate `values` that are possible for `probe`, a read or CAS.
+
+    Each check covers `probe` and the operations `others`. `excerpt` supplies only the key's initial values.
 
     This modifies `probe`, so pass a copy. Raise `SearchLimitExceeded` if the budget runs out.
     """
@@ -133,7 +138,7 @@ def _observable_values(
 def _candidate_values(
     others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterable[Value]:
-    """Return the values that the key might hold while `operation` runs, for `_observable_values` to test."""
+    """Return the candidates: the values that the key might hold while `operation` runs."""
     if checker.has_appends:
         return checker.reachable_values(Excerpt(tuple(others), excerpt.initial_values))[0]
     mutations = [o for o in others if o.f != "read"]

@@ -35,8 +35,8 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        usable_voter_count: The number of running voters that are connected to each other. For `NO_LEADER`, a voter
-            also needs a working disk. For `QUORUM` and `NO_WRITES`, it needs a working disk and must reach the leader.
+        usable_voter_count: The number of the side's voters that can contribute to a majority. Each must be running and
+            connected (to the leader, if `leader` is set). Except with `NO_QUORUM`, each also needs a working disk.
         reason: A short reason for `NO_WRITES`; otherwise "".
     """
 
@@ -109,7 +109,10 @@ def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
 
 
 def _describe_disk_failure(view: ClusterView, nodes: list[NodeId]) -> str:
-    """Return "fail" if all disk faults on `nodes` cause errors, and otherwise "hang"."""
+    """Return the verb for a reason such as "2 disks fail" or "2 disks hang".
+
+    The verb is "fail" if `nodes` have injected disk faults and all of them cause errors. Otherwise it is "hang".
+    """
     modes = {mode for node, mode in faulty_disks(view).items() if node in nodes}
     return "fail" if modes == {"fail"} else "hang"
 
@@ -159,5 +162,8 @@ def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) 
 
 
 def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the largest group of running voters: one voter, and those that it reaches in both directions."""
+    """Return the best-connected running voter, together with the running voters that it reaches in both directions.
+
+    The other members need not reach each other, just as a leader's followers need not.
+    """
     return _largest_group_among([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)

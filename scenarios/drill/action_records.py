@@ -17,7 +17,10 @@ _VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Ver
 
 
 class ActionOutcome(StrEnum):
-    """An effect of an action that counts towards the score, but cannot be derived from the service's results."""
+    """A fact about an action that scoring needs, such as that the restarted process had been down.
+
+    It is recorded with the action because it cannot be derived from the service's metrics.
+    """
 
     NONE = ""
     RESTARTED_DOWN_PROCESS = "was_down"
@@ -30,8 +33,10 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it was performed, in seconds since the drill started.
-        result: The response shown to the trainee. If the action pinned a log line as evidence, that line's text.
+        result: The response text shown to the trainee. If the action pinned a log line as evidence, that line's text.
+            Saved drills store it under the key "effect".
         delayed_until_s: When it took effect, if that was later; otherwise 0.
+        outcome: What the action achieved, for scoring. `NONE` for most actions.
         actor: In a team drill, the name of the responder who performed it. Otherwise unset, and not saved.
     """
 
@@ -44,7 +49,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     @property
     def is_unfinished(self) -> bool:
-        """Whether the action takes time, and the drill ended before it had an outcome."""
+        """Whether this is a delayed action that was still in progress when the drill ended."""
         return self.delayed_until_s > 0 and self.outcome == ActionOutcome.NONE
 
     @property
@@ -74,7 +79,8 @@ def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
 def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
     """Return the `pin` actions, which mark evidence, that were not undone. The oldest comes first.
 
-    Each key names the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
+    Each key is the name of a log file, or `BATCH:FILE:LINE` for a single line. For example, `4:ledger/payd:12` is line
+    12 of the file `ledger/payd` in batch 4, the fourth run of the service's workload.
     """
     pins: dict[str, ActionRecord] = {}
     for record in actions:

@@ -8,6 +8,8 @@ feature consists of:
 - A `ModeState` subclass, which holds what the user has selected.
 - Optionally, a `ModeView`, which holds the data that its screens show. By default they show the `ClusterView`.
 
+Most modes have screens. A mode without screens adds keys, overlays or background work to the other modes.
+
 Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
 imports its controller and its help legend only inside `create_controller` and `help`.
 """
@@ -37,8 +39,8 @@ class Footer(NamedTuple):
     """The row of keys at the bottom of a mode's screens. The shell omits the actions that are unavailable to the user.
 
     Attributes:
-        groups: Groups of keys from left to right, each mapping action names to priorities. A narrow footer first
-            drops the keys with the largest priority numbers.
+        groups: The footer's sections from left to right, unrelated to `Action.group`. Each maps action names to
+            priorities. A narrow footer first drops the keys with the largest priority numbers.
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
         always_separated: Whether to keep the separators between groups even if fewer keys then fit.
@@ -82,7 +84,7 @@ class Mode(Generic[ControllerT_co]):
         matrix_panes: Panes with a cell for each pair of nodes. They are updated less often in a large cluster.
         stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
         actions: The mode's key bindings. This mode's controller runs them, even while another mode is current.
-        topics: Help headings by `Action.group`, in display order.
+        topics: The headings under which the help screen lists actions, in display order. Each key is an `Action.group`.
         for_audience: Whether the screens are meant to be watched by an audience, as in a demo.
     """
 
@@ -95,8 +97,9 @@ class Mode(Generic[ControllerT_co]):
     stylesheet: ClassVar[Path | None] = None
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}
-    # For an audience, toasts stay longer and omit paths, and the terminal title has no details. In the help, a bound
-    # key closes the help instead of starting a search.
+    # If `for_audience` is set:
+    # - Toasts stay longer and omit paths, and the terminal title has no details.
+    # - On the help screen, pressing one of the mode's keys closes the help. Normally, typing there starts a search.
     for_audience: ClassVar[bool] = False
 
     @property
@@ -109,9 +112,10 @@ class Mode(Generic[ControllerT_co]):
         raise NotImplementedError
 
     def scopes(self, ui: UiState) -> frozenset[str]:
-        """Return the scopes that are active while this mode is current.
+        """Return the scopes that decide which keys work while this mode is current.
 
-        A scope is a named set of actions (see `Action.scope`). The default is the shell's scopes and the mode's `name`.
+        Each action names one scope (`Action.scope`), and its keys work only if that scope is returned here. The default
+        is the shell's scopes, plus the scope that is named after this mode.
         """
         return SHELL_SCOPES | {self.name}
 

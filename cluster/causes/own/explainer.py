@@ -2,6 +2,7 @@
 
 These nodes report nothing about themselves. They are *observed* by the router, the process that relays their messages,
 which infers the cause of each message. For example, if n1 sends m7 just after receiving m5, then m5 caused m7.
+"Observed" in a class name refers to such nodes.
 
 The trace consists of numbered steps. A `Turn` is a step at which a node receives a message, sends messages or changes
 its role. A `Claim` is one line of the debugger's output.
@@ -125,7 +126,11 @@ class ObservedExplainer(Explainer):
         return claim
 
     def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-        """Return the turn in which the sender received the message that caused `sent`, or None if there is none."""
+        """Return the turn in which a node decided to send the message `sent`, or None if that is not known.
+
+        If n1 sent m7 because of m5, this is the turn in which n1 received m5. `sending_turn` is the later turn in which
+        n1 sent m7.
+        """
         if not isinstance(sending_turn.input, Emitted) or sending_turn.input.is_edit:
             return None
         record = sending_turn.input.message.record
@@ -138,8 +143,10 @@ class ObservedExplainer(Explainer):
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         """Return the causes of a turn.
 
-        A send is explained by the message that caused it. Becoming leader is explained by the node's first message as
-        leader.
+        A send is explained by the message that caused it.
+
+        The router cannot see why a node became leader. This method therefore takes the node's first message as leader,
+        and returns what caused that message, such as a vote. If no cause is known, it returns the send itself.
         """
         if isinstance(turn.input, Emitted):
             record = turn.input.message.record

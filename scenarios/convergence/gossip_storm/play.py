@@ -1,8 +1,9 @@
 """The workload and the metamorphic test cases of the gossip-storm incident.
 
-In this incident, a Redis-style cluster gossips slot moves too slowly during a rolling restart.
+A Redis-style cluster divides its keys into shards, called slots. In this incident, a rolling restart moves the slots to
+other nodes. Gossip spreads the new owners too slowly, so most nodes keep a stale slot map.
 
-Workload: requests for random slots (shards of the key space).
+Workload: requests for random slots.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the gossip payload,
 fanout and interval.
@@ -23,7 +24,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"slot": slot} for slot in rng.sample(range(SLOT_COUNT), REQUEST_COUNT)]
 
 
-# Each case overrides some of the incident's broken settings or, with base="canonical", some of its fixed settings.
+# By default, a case applies its `overrides` to the settings that reproduce the incident. With base="canonical", it
+# applies them to the settings that fix the incident.
 METAMORPHIC = (
     MetamorphicCase(
         name="full map in every message",

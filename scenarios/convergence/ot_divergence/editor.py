@@ -6,8 +6,11 @@ diverge under concurrent edits.
 A keystroke inserts or deletes a whole word (see `keystrokes.py`). Keystrokes become operations, which the editor's
 synchronization client (`Session`) exchanges with the other editors.
 
-The incident has a broken and a fixed variant. The broken one applies remote operations at their original positions. The
-fixed one first *transforms* them: it shifts their positions to account for unacknowledged local edits.
+With `client_buffer=off` (the bug), the editor applies remote operations at their original positions. With
+`client_buffer=on` (the fix), it first *transforms* them: it shifts their positions to account for unacknowledged local
+edits. With `topology=p2p`, that setting is ignored, and the editor always transforms remote operations.
+
+Each keystroke and save is recorded in the *history* (`process.history`), the log that is checked after the run.
 
 After a crash and restart, the user types only the words that are missing from the document.
 
@@ -22,7 +25,7 @@ Settings:
         ("one_word"). Carol takes part only with "one_word".
 
 Settings that apply only with `topology=server`:
-    client_buffer: "on" turns transformation on (the fix).
+    client_buffer: Whether remote operations are transformed ("on" or "off").
     transform: The tie-break between two inserts at the same position. "naive" puts the local one first. "tp1" uses the
         server's order, so that all editors get the same text (transformation property 1).
     wait_ack: "on" shows a local edit only after the server has acknowledged it.

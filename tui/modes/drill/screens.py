@@ -30,7 +30,8 @@ PANE_TITLES = {
     "changes": "CHANGES",
     "processes": "PROCESSES",
 }
-# Panes of a wide terminal that cannot be focused, with the key that opens each as a dialog.
+# Extra panes that only a wide terminal shows. They never take the focus.
+# Each maps to the key that opens it as a dialog.
 SIDE_PANES = {"pins": "p", "service": "o"}
 # The height of the ALERTS pane on a normal, a wide and a small terminal.
 ALERTS_HEIGHT = 6
@@ -46,7 +47,10 @@ def count_extra_alert_lines(view: DrillView) -> int:
 
 
 class ConsoleScreen(ModeScreen):
-    """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
+    """The on-call console.
+
+    An open dialog takes the place of the METRICS and PROCESSES panes. On a small terminal, it replaces all panes.
+    """
 
     PANES = tuple(Pane(name, PANE_TITLES[name]) for name in CONSOLE_PANES)
     VIEW = DrillView
@@ -121,7 +125,11 @@ class ConsoleScreen(ModeScreen):
         return ("log",) if focused == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
-        """Return the number of extra lines in the ALERTS pane, the only content that changes this screen's layout."""
+        """Return the number of extra lines that the ALERTS pane needs.
+
+        `ModeScreen` passes this number to `fit_panes`. Other screens size their panes by a count of items, such as
+        nodes, hence the name.
+        """
         assert isinstance(view, DrillView)
         return count_extra_alert_lines(view)
 

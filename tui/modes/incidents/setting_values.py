@@ -1,9 +1,11 @@
 """The values of an incident's settings, as the run screen shows and changes them.
 
-An incident runs in two *variants*, broken and fixed. Each variant has two sets of values, which differ after the user
-changes a setting between runs:
-- The *displayed* values are those that the run on screen used.
-- The *editable* values are those of the run in progress or, if there is none, of the next run.
+An incident runs in two *variants*, broken and fixed. Each variant has two sets of values:
+- The *displayed* values belong to the run whose results are on screen.
+- The *editable* values are the ones that the user changes. They belong to the run in progress, or else to the next run.
+
+For example, a run finishes with `ttl=10s`, and the user then selects `ttl=2s`. The editable value is now 2s, but the
+displayed value stays 10s until the next run starts.
 """
 
 from __future__ import annotations
