@@ -57,7 +57,7 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
     assert await etcdctl(servers[old], "get", "color", "--consistency=s") == (0, [])
     await lab.order("heal")
     view = await finish(lab)
-    assert (list_failed_checks(view), view.traffic.result.vacuous) == ([], "")
+    assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
     assert view.checks["acked"].checked
 
 
@@ -111,7 +111,7 @@ async def test_redis_passes_without_faults(labs, monkeypatch, is_embedded):
     if is_embedded:
         monkeypatch.setenv("PATH", os.fspath(labs.base))
     view = await finish(await start(labs, REDIS_FILE))
-    assert (list_failed_checks(view), view.traffic.result.vacuous) == ([], "")
+    assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
     assert not is_embedded or "valkey-server" in view.servers[0].command
 
 

@@ -126,7 +126,7 @@ async def test_workload_runs_through_an_adapter(labs, defect, adapter, failed):
 async def test_adapter_runs_another_workload(labs):
     adapter = json.dumps([sys.executable, str(cli_process.ROOT / "cluster/examples/echo.py")])
     view = await finish(await start_text(labs, f'workload = "echo"\n{describe_server()}client = {adapter}'))
-    assert (view.checks["echo"].state, list_failed_checks(view), view.traffic.result.vacuous) == ("ok", [], "")
+    assert (view.checks["echo"].state, list_failed_checks(view), view.traffic.result.vacuous_reason) == ("ok", [], "")
 
 
 @exhaustive
