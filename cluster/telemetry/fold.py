@@ -192,7 +192,7 @@ def _on_unexpected_exit(view: ClusterView, event: events.UnexpectedExit) -> Clus
 
 def _on_node_ready(view: ClusterView, event: events.NodeReady) -> ClusterView:
     if view.has_user_nodes:
-        text = "passed its readiness check" if view.servers else "acknowledged init"
+        text = "readiness check passed" if view.servers else "acknowledged init"
         return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
     entries = "1 entry" if event.last_index == 1 else f"{event.last_index} entries"
     recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
