@@ -119,7 +119,7 @@ def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
         linearizable={"pass": True, "violation": False}.get(verdict),
         workload=REGISTER_WORKLOAD,
         operations=operations.count,
-        anomalies=(NOT_LINEARIZABLE,) if result.violations else (),
+        anomalies=(NOT_LINEARIZABLE,) if result.findings else (),
     )
 
 

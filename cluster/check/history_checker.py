@@ -39,16 +39,17 @@ class KeyViolation(msgspec.Struct, frozen=True):
     """A violation on one key.
 
     Attributes:
-        position: Where the key's history stops being linearizable. If a limit was reached, this is approximate.
+        place: Where the key's history stops being linearizable. If a limit was reached, this is approximate.
         operation: The operation that completed at that position.
-        initial_values: The values that the key may have had initially. The violation holds for each of them.
+        grows: Whether the key's operations include appends.
+        starts: The values that the key may have had initially. The violation holds for each of them.
     """
 
     key: str
-    position: Position
+    place: Position
     operation: Operation
-    has_appends: bool
-    initial_values: tuple[Value, ...] = (None,)
+    grows: bool
+    starts: tuple[Value, ...] = (None,)
 
 
 class HistoryResult(msgspec.Struct, frozen=True):
@@ -56,17 +57,17 @@ class HistoryResult(msgspec.Struct, frozen=True):
 
     Attributes:
         verdict: "linearizable", "not-linearizable" or "unknown".
-        violations: At most one per key, earliest first.
+        findings: At most one per key, earliest first.
         undecided: The reason for each key whose result is unknown.
-        required_initial_values: The keys that are linearizable only if they already had a value when the history
+        first_values: The keys that are linearizable only if they already had a value when the history
             began, each with the values that would fit.
     """
 
     verdict: str
-    violations: tuple[KeyViolation, ...]
+    findings: tuple[KeyViolation, ...]
     undecided: dict[str, str]
     steps: int
-    required_initial_values: dict[str, tuple[Value, ...]] = {}
+    first_values: dict[str, tuple[Value, ...]] = {}
 
 
 def check_history(
@@ -104,7 +105,7 @@ def check_history(
             undecided[checker.key] = result.unknown_reason
         elif result.verdict == OK and checker.initial_values[0] not in result.valid_initial_values:
             required_initial_values[checker.key] = result.valid_initial_values
-    violations.sort(key=lambda violation: violation.position)
+    violations.sort(key=lambda violation: violation.place)
     undecided |= {
         key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
         for key, values in required_initial_values.items()

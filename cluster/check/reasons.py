@@ -57,8 +57,8 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof:
     value = observed_value(culprit)
     writers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
     before = [o for o in writers if o.invoked_at < culprit.effective_by]
-    if value in violation.initial_values or any(o.outcome != "fail" for o in before):
-        if violation.has_appends:
+    if value in violation.starts or any(o.outcome != "fail" for o in before):
+        if violation.grows:
             return None
         effective = [o for o in before if o.outcome != "fail"]
         return _find_overwrite(culprit, value, effective, proof) or _find_initial_value_conflict(
@@ -66,7 +66,7 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof:
         )
     if before:
         return Reason(ReasonKind.WRITE_FAILED, value, before[-1])
-    if violation.has_appends:
+    if violation.grows:
         return None
     return Reason(ReasonKind.WRITTEN_LATER, value, writers[0]) if writers else Reason(ReasonKind.NEVER_WRITTEN, value)
 

@@ -80,7 +80,7 @@ class Witness(msgspec.Struct, frozen=True):
 
 def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> Witness:
     """Build the witness of a violation from all operations on its key."""
-    history = history_prefix(operations, violation.position)
+    history = history_prefix(operations, violation.place)
     culprit = violation.operation
     kept = _find_witness_operations(violation, history, culprit)
     numbers = {o.number for o in kept or _last_operations(history, culprit)} | {culprit.number}
@@ -91,7 +91,7 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
         history, next(index for index, o in enumerate(history) if o.number in numbers)
     )
     indexes = [index for index, o in enumerate(recent_history) if o.number in numbers]
-    checker = BudgetedChecker(violation.has_appends)
+    checker = BudgetedChecker(violation.grows)
     value_before = find_value_before(
         recent_history, indexes[0], [recent_history[index] for index in indexes], violation, checker
     )
@@ -141,13 +141,13 @@ def _find_witness_operations(
 ) -> list[Operation] | None:
     """Return a few operations that are not linearizable by themselves, or None if none are found within the budget."""
     at = next(index for index, o in enumerate(history) if o is culprit)
-    if not violation.has_appends and culprit.outcome == "ok":
-        excerpt = prove_stale_read(history, at, violation.initial_values)
+    if not violation.grows and culprit.outcome == "ok":
+        excerpt = prove_stale_read(history, at, violation.starts)
         if excerpt is not None:
             return _minimize_excerpt(excerpt, culprit, BudgetedChecker(has_appends=False))
-    checker = BudgetedChecker(violation.has_appends)
+    checker = BudgetedChecker(violation.grows)
     for size in _EXCERPT_SIZES:
-        excerpt = build_excerpt(history, at - size, violation.initial_values)
+        excerpt = build_excerpt(history, at - size, violation.starts)
         if checker.is_linearizable(excerpt) is False:
             return _minimize_excerpt(excerpt, culprit, checker)
         if at <= size:

@@ -52,12 +52,12 @@ def _search_value_before(
     wanted = [observed_value(o) for o in witness_operations if o.f in ("read", "cas")]
     if first_index == 0:
         return _choose_initial_value(
-            [value for value in wanted if value in violation.initial_values], witness_operations, violation, checker
+            [value for value in wanted if value in violation.starts], witness_operations, violation, checker
         )
     invoked_at = recent_history[first_index].invoked_at
     # Operations that failed later had no effect, even though they were still pending at this position.
     earlier = history_prefix([o for o in recent_history[:first_index] if o.outcome != "fail"], invoked_at - 1)
-    excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.initial_values)
+    excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.starts)
     probe = copy(recent_history[first_index])
     probe.f = "read"
     probe.outcome = "ok"
@@ -83,7 +83,7 @@ def _choose_initial_value(
         o for o in witness_operations if o.affects_linearizability and o.number != violation.operation.number
     )
     consistent = (value for value in candidates if checker.is_linearizable(Excerpt(others, (value,))))
-    return next(consistent, candidates[0] if candidates else violation.initial_values[0])
+    return next(consistent, candidates[0] if candidates else violation.starts[0])
 
 
 def _last_successful_value(earlier: Sequence[Operation]) -> Value:
@@ -102,7 +102,7 @@ def find_possible_values(
     excerpt = build_excerpt(
         history_prefix(recent_history, operation.effective_by),
         index - _SURROUNDING_OPERATIONS,
-        violation.initial_values,
+        violation.starts,
     )
     others = [o for o in excerpt.operations if o.number != operation.number]
     found = list(

@@ -481,11 +481,6 @@ MEMBERS: Final[dict[str, str]] = {
     "cluster.backends.redis.client:RedisClient.follow": "replicate_from",
     "cluster.backends.redis.client:RedisClient.left_ms": "ttl_ms",
     "cluster.backends.redis.client:RedisClient.primary": "is_primary",
-    "cluster.check.history_checker:HistoryResult.findings": "violations",
-    "cluster.check.history_checker:HistoryResult.first_values": "required_initial_values",
-    "cluster.check.history_checker:KeyViolation.grows": "has_appends",
-    "cluster.check.history_checker:KeyViolation.place": "position",
-    "cluster.check.history_checker:KeyViolation.starts": "initial_values",
     "cluster.check.once:OnceCount.strange": "unexpected",
     "cluster.check.operations:Operation.returned_ns": "completed_ns",
     "cluster.commands.verbs.network:LinkCommand.which": "links_text",
@@ -671,27 +666,6 @@ MEMBERS: Final[dict[str, str]] = {
     "scenarios.spec.model:OriginalReport.result": "impact",
     "scenarios.spec.model:OriginalReport.situation": "system",
     "scenarios.spec.model:OriginalReport.task": "goal",
-    "scenarios.spec.sources:Source.name": "process",
-    "scenarios.spec.view:Column.gauge": "gauge_max",
-    "scenarios.spec.view:Column.of": "source",
-    "scenarios.spec.view:Column.row": "row_field",
-    "scenarios.spec.view:Column.stage": "stages",
-    "scenarios.spec.view:ColumnStage.of": "source",
-    "scenarios.spec.view:ColumnStage.row": "row_field",
-    "scenarios.spec.view:ColumnStage.value": "tested_text",
-    "scenarios.spec.view:Curve.depth": "y_below_zero",
-    "scenarios.spec.view:Curve.full": "y_max",
-    "scenarios.spec.view:Curve.of": "source",
-    "scenarios.spec.view:View.cells": "as_boxes",
-    "scenarios.spec.view:View.column": "columns",
-    "scenarios.spec.view:View.counter": "counters",
-    "scenarios.spec.view:View.curve": "curves",
-    "scenarios.spec.view:View.rows": "row_field",
-    "scenarios.spec.view:View.rules": "rule_labels",
-    "scenarios.spec.view:View.texts": "diff_column",
-    "scenarios.spec.view:View.tiles": "as_glyph_grid",
-    "scenarios.spec.view:View.workload": "workload_row_field",
-    "scenarios.spec.view:Window.what": "description",
     "scenarios.suppression.outbox_double_publish.outbox:Outbox.ledger": "open_ledger",
     "scenarios.suppression.outbox_double_publish.outbox:Outbox.mark": "mark_published",
     "scenarios.suppression.outbox_double_publish.outbox:Outbox.pending": "unpublished_rows",
@@ -753,42 +727,12 @@ MEMBERS: Final[dict[str, str]] = {
 
 # "module:function", "module:Class" or "module:Class.method", as released -> how its parameters have changed.
 CALLS: Final[dict[str, Call]] = {
-    "cluster.check.judge:Finding": Call(
-        keywords={"place": "position", "grows": "has_appends", "starts": "initial_values"}
-    ),
-    "cluster.check.judge:Judgement": Call(
-        keywords={"findings": "violations", "first_values": "required_initial_values"}
-    ),
-    "cluster.check.judge:KeyViolation": Call(
-        keywords={"place": "position", "grows": "has_appends", "starts": "initial_values"}
-    ),
     "cluster.check.judge:judge": Call(keywords={"tell": "on_progress"}),
     "cluster.check.operations:operations_in_order": Call(keywords={"passed": "skipped"}),
     "cluster.check.operations:operations_of_entries": Call(keywords={"passed": "skipped"}),
     "cluster.core.ringstore.ring:even_tokens": Call(keywords={"each": "tokens_per_node"}),
     "cluster.faults:decide": Call(keywords={"dice": "rng"}),
-    "scenarios.card.view:Column": Call(
-        keywords={"of": "source", "stage": "stages", "row": "row_field", "gauge": "gauge_max"}
-    ),
-    "scenarios.card.view:Curve": Call(keywords={"of": "source", "full": "y_max", "depth": "y_below_zero"}),
-    "scenarios.card.view:Source": Call(keywords={"name": "process"}),
-    "scenarios.card.view:Stage": Call(
-        keywords={"says": "text", "of": "source", "row": "row_field", "value": "tested_text"}
-    ),
-    "scenarios.card.view:View": Call(
-        keywords={
-            "rows": "row_field",
-            "workload": "workload_row_field",
-            "tiles": "as_glyph_grid",
-            "texts": "diff_column",
-            "cells": "as_boxes",
-            "rules": "rule_labels",
-            "column": "columns",
-            "counter": "counters",
-            "curve": "curves",
-        }
-    ),
-    "scenarios.card.view:Window": Call(keywords={"what": "description"}),
+    "scenarios.card.view:Stage": Call(keywords={"says": "text"}),
     "scenarios.card.view:column_part_for": Call(keywords={"line": "record"}),
     "scenarios.card.view:field": Call(keywords={"line": "record"}),
     "scenarios.card.view:kind_of": Call(keywords={"line": "record"}),
@@ -834,25 +778,8 @@ CALLS: Final[dict[str, Call]] = {
     "scenarios.records:Params": Call(keywords={"toggles": "settings"}),
     "scenarios.records:asked": Call(keywords={"wanted": "intent_ids", "silences_max": "timeouts_max"}),
     "scenarios.records:read_from_ns": Call(keywords={"disks": "dumps"}),
-    "scenarios.viewing:Column": Call(
-        keywords={"of": "source", "stage": "stages", "row": "row_field", "gauge": "gauge_max"},
-        positional="title of show where row until bad good",
-    ),
-    "scenarios.viewing:View": Call(
-        keywords={
-            "rows": "row_field",
-            "workload": "workload_row_field",
-            "tiles": "as_glyph_grid",
-            "texts": "diff_column",
-            "cells": "as_boxes",
-            "rules": "rule_labels",
-            "column": "columns",
-            "counter": "counters",
-            "curve": "curves",
-        },
-        positional="title rows workload column counter",
-    ),
-    "scenarios.viewing:Window": Call(keywords={"what": "description"}),
+    "scenarios.viewing:Column": Call(positional="title of show where row until bad good"),
+    "scenarios.viewing:View": Call(positional="title rows workload column counter"),
     "scenarios.viewing:field": Call(keywords={"line": "record"}),
     "scenarios.viewing:kind_of": Call(keywords={"line": "record"}),
     "scenarios.viewing:meant": Call(keywords={"column": "selector", "line": "record"}),

@@ -147,7 +147,7 @@ def _headline_number_errors(number: HeadlineNumber, view: View) -> Iterator[str]
         return
     part = "column" if number.dashboard_column else "counter"
     title = number.dashboard_column or number.dashboard_counter
-    candidates = view.columns if number.dashboard_column else view.counters
+    candidates = view.column if number.dashboard_column else view.counter
     found = next((candidate for candidate in candidates if candidate.title == title), None)
     if found is None:
         titles = [candidate.title for candidate in candidates]

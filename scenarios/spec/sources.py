@@ -32,18 +32,18 @@ class Source(msgspec.Struct, frozen=True):
 
     Attributes:
         folder: "ledger", "history" or "trace".
-        process: The process that writes the records, such as "payd"; "" for every process.
+        name: The process that writes the records, such as "payd"; "" for every process.
         kind: The kind of record, such as "charged".
     """
 
     folder: str
-    process: str
+    name: str
     kind: str
 
     def matches_file(self, file: str) -> bool:
         """Return whether this source selects records from a file such as `ledger/payd.jsonl`."""
         folder, _, name = file.partition("/")
-        return folder == self.folder and self.process in ("", name.removesuffix(".jsonl"))
+        return folder == self.folder and self.name in ("", name.removesuffix(".jsonl"))
 
 
 @lru_cache(maxsize=256)

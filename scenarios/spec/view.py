@@ -14,8 +14,8 @@ one row per order, and a column that counts the order's charges and turns red at
 
 Colors are only visual hints, and never affect the run's verdict.
 
-Users write each attribute under its own name, unless its description gives another TOML key, as in "(key `rows`)". The
-keys `name="of"` and `name="says"` in the code are older spellings of `source` and `text`, and are still accepted.
+Each attribute has the name of its TOML key, except that users write `source` for `of`. The older keys `of` and `says`
+(for `text`) are still accepted.
 """
 
 from __future__ import annotations
@@ -31,26 +31,26 @@ class ColumnStage(_ViewTable, frozen=True):
     """One stage of a row's progress, such as "asking" or "waiting". A column with stages shows each row's latest one.
 
     Attributes:
-        source, where: Select the records that put a row into this stage, as in `Column`.
-        row_field (key `row`): The field that identifies the row, if it differs from `View.row_field`.
+        of, where: Select the records that put a row into this stage, as in `Column`.
+        row: The field that identifies the row, if it differs from `View.rows`.
         text: The text to show, with `{field}` placeholders. An empty text clears the cell.
-        tested_text (key `value`): A hidden value, such as "{status}", that the column's `bad` and `good` tests use
+        value: A hidden value, such as "{status}", that the column's `bad` and `good` tests use
             instead of `text`.
     """
 
-    source: str = msgspec.field(name="of")
+    of: str
     text: str = msgspec.field(default="", name="says")
     where: dict[str, str] = {}
-    row_field: str = msgspec.field(default="", name="row")
-    tested_text: str = msgspec.field(default="", name="value")
+    row: str = ""
+    value: str = ""
 
 
 class Column(_ViewTable, frozen=True):
     """A column of the table, which either summarizes one source or shows stages.
 
     Attributes:
-        source: The records to summarize.
-        stages (key `stage`): Instead of `source`, the stages that the column can show.
+        of: The source of the records to summarize.
+        stage: Instead of `of`, the stages that the column can show.
         show: How a row's records become one value:
             - "count": The number of records.
             - "FIELD" or "newest FIELD": The latest value of the field.
@@ -59,26 +59,26 @@ class Column(_ViewTable, frozen=True):
             - "each FIELD": The first letter of each of its values.
             - "repeats FIELD ...": The number of records that equal an earlier one in these fields.
         where: Use only records that have these field values.
-        row_field (key `row`): The field that identifies the row, if it differs from `View.row_field`.
+        row: The field that identifies the row, if it differs from `View.rows`.
         until: Sources whose records clear a cell. For example, a `lock.released` record clears the lock's holder.
         bad, good: Tests, such as "> 1", that color a value red or green.
         same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
-        gauge_max (key `gauge`): If not 0, a bar is drawn beside the number, and is full at this value.
+        gauge: If not 0, a bar is drawn beside the number, and is full at this value.
         strip: Whether the value is an array to draw as a `Strip`. Only the last column can be one.
     """
 
     title: str
-    source: str = msgspec.field(default="", name="of")
-    stages: tuple[ColumnStage, ...] = msgspec.field(default=(), name="stage")
+    of: str = ""
+    stage: tuple[ColumnStage, ...] = ()
     show: str = "count"
     where: dict[str, str] = {}
-    row_field: str = msgspec.field(default="", name="row")
-    # A record clears a cell only if it is in a file that `source` covers, and contains the cell's current value.
+    row: str = ""
+    # A record clears a cell only if it is in a file that `of` covers, and contains the cell's current value.
     until: tuple[str, ...] = ()
     bad: str = ""
     good: str = ""
     same_as: str = ""
-    gauge_max: float = msgspec.field(default=0.0, name="gauge")
+    gauge: float = 0.0
     strip: bool = False
 
 
@@ -100,19 +100,19 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
     """A chart of one value over time.
 
     Attributes:
-        source: The records to plot, such as `trace/gateway:bucket.level`.
+        of: The source of the records to plot, such as `trace/gateway:bucket.level`.
         show: The field to plot, or "count" for the number of records.
-        y_max (key `full`): The top of the y axis.
-        y_below_zero (key `depth`): How far the y axis extends below zero.
+        full: The top of the y axis.
+        depth: How far the y axis extends below zero.
         where: Use only records that have these field values.
         bad: A test such as "> 200". Values that meet it are red.
     """
 
     title: str
-    source: str = msgspec.field(name="of")
+    of: str
     show: str
-    y_max: float = msgspec.field(name="full")
-    y_below_zero: float = msgspec.field(default=0.0, name="depth")
+    full: float
+    depth: float = 0.0
     where: dict[str, str] = {}
     bad: str = ""
 
@@ -121,50 +121,50 @@ class View(_ViewTable, frozen=True):
     """The incident's own dashboard pane. It is a table, unless one of the layout attributes is set.
 
     Attributes:
-        row_field (key `rows`): The record field that identifies a row, such as "order".
-        workload_row_field (key `workload`): The field that holds the row's ID in each item of the workload, such as
+        rows: The record field that identifies a row, such as "order".
+        workload: The field that holds the row's ID in each item of the workload, such as
             each order to place. If set, the table shows these rows before any of them has a record.
-        columns (key `column`): The columns of the table.
-        counters (key `counter`): Single values below the table. Each is computed like a column, but over all rows.
-        curves (key `curve`): Charts below the table.
+        column: The columns of the table.
+        counter: Single values below the table. Each is computed like a column, but over all rows.
+        curve: Charts below the table.
         note: A legend, shown at the bottom if there is room.
-        rule_labels (key `rules`): Display names for the rules that a run can violate, such as `old_maps = "seconds with
+        rules: Display names for the rules that a run can violate, such as `old_maps = "seconds with
             stale maps"`.
 
     Layout attributes:
         racks: The servers of each rack. Each row is drawn as a server, with the first column as its state.
         ring: The servers in ring order. Each row is drawn as a server; its first column says why the server is out of
             the ring, and its second counts the data that it received.
-        as_glyph_grid (key `tiles`): Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
-        as_boxes (key `cells`): Draw each row as one large box, filled according to its first column. Suits a few dozen
+        tiles: Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
+        cells: Draw each row as one large box, filled according to its first column. Suits a few dozen
             rows.
-        diff_column (key `texts`): The title of a column whose values are drawn as documents, with their differences
+        texts: The title of a column whose values are drawn as documents, with their differences
             highlighted.
     """
 
     title: str = ""
-    row_field: str = msgspec.field(default="", name="rows")
-    workload_row_field: str = msgspec.field(default="", name="workload")
+    rows: str = ""
+    workload: str = ""
     racks: dict[str, tuple[str, ...]] = {}
     ring: tuple[str, ...] = ()
-    as_glyph_grid: bool = msgspec.field(default=False, name="tiles")
+    tiles: bool = False
     # For collaborative editing. If another column has `show = "words FIELD"`, it is shown as the user's input.
-    diff_column: str = msgspec.field(default="", name="texts")
-    as_boxes: bool = msgspec.field(default=False, name="cells")
+    texts: str = ""
+    cells: bool = False
     note: str = ""
-    rule_labels: dict[str, str] = msgspec.field(default_factory=dict, name="rules")
-    columns: tuple[Column, ...] = msgspec.field(default=(), name="column")
-    counters: tuple[Column, ...] = msgspec.field(default=(), name="counter")
-    curves: tuple[Curve, ...] = msgspec.field(default=(), name="curve")
+    rules: dict[str, str] = {}
+    column: tuple[Column, ...] = ()
+    counter: tuple[Column, ...] = ()
+    curve: tuple[Curve, ...] = ()
 
 
-# An object whose `source` and `where` select records: a stage, or a column that has no stages.
+# An object whose `of` and `where` select records: a stage, or a column that has no stages.
 RecordSelector = Column | ColumnStage
 
 
 def rule_display_name(view: View, rule: str) -> str:
-    """Return the name under which violations of `rule` are displayed (see `View.rule_labels`)."""
-    return view.rule_labels.get(rule, rule.replace("_", " "))
+    """Return the name under which violations of `rule` are displayed (see `View.rules`)."""
+    return view.rules.get(rule, rule.replace("_", " "))
 
 
 class VulnerableWindow(_ViewTable, frozen=True):
@@ -175,10 +175,10 @@ class VulnerableWindow(_ViewTable, frozen=True):
     Attributes:
         opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
         closes: The source of the record that ends it.
-        description (key `what`): The period in a few words.
+        what: The period in a few words.
     """
 
     process: str
     opens: str
     closes: str
-    description: str = msgspec.field(name="what")
+    what: str

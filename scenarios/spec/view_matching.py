@@ -25,19 +25,19 @@ def concerns_file(column: Column, file: str) -> bool:
     """Return whether a column reads any records from `file`."""
     return any(
         parse_source(text).matches_file(file)
-        for text in (*(selector.source for selector in selectors_of(column)), *column.until)
+        for text in (*(selector.of for selector in selectors_of(column)), *column.until)
     )
 
 
 def selectors_of(column: Column) -> tuple[RecordSelector, ...]:
     """Return a column's selectors: its stages, or else just the column."""
-    return column.stages or (column,)
+    return column.stage or (column,)
 
 
 def matching_selector(column: Column, file: str, kind: str, record: dict[str, Any]) -> RecordSelector | None:
     """Return the column's first selector that matches a record of this `kind`, or None."""
     for selector in selectors_of(column):
-        source = parse_source(selector.source)
+        source = parse_source(selector.of)
         selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)
         if selected and meets_conditions(selector, record):
             return selector
@@ -56,7 +56,7 @@ def stage_text(stage: ColumnStage, record: dict[str, Any]) -> str:
 
 def stage_value(stage: ColumnStage, record: dict[str, Any]) -> str | None:
     """Return the hidden value, such as a status code, that decides the cell's color. None if its text decides."""
-    return _fill_placeholders(stage.tested_text, record) if stage.tested_text else None
+    return _fill_placeholders(stage.value, record) if stage.value else None
 
 
 def _fill_placeholders(template: str, record: dict[str, Any]) -> str:

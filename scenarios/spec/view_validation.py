@@ -22,21 +22,21 @@ _SHOW_VALUE = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)
 def view_errors(view: View, window: VulnerableWindow | None, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of `[view]` and `[window]`. `processes` includes the backend servers."""
     yield from _layout_errors(view, processes)
-    titles = [column.title for column in view.columns]
-    if view.diff_column and view.diff_column not in titles:
-        yield f"view.texts: {view.diff_column!r} is not the title of a column{did_you_mean(view.diff_column, titles)}"
-    for part, columns in (("column", view.columns), ("counter", view.counters)):
+    titles = [column.title for column in view.column]
+    if view.texts and view.texts not in titles:
+        yield f"view.texts: {view.texts!r} is not the title of a column{did_you_mean(view.texts, titles)}"
+    for part, columns in (("column", view.column), ("counter", view.counter)):
         for i, column in enumerate(columns):
             yield from _column_errors(
                 f"view.{part}[{i}]",
                 column,
                 processes,
-                has_row_field=part == "counter" or bool(column.row_field or view.row_field),
+                has_row_field=part == "counter" or bool(column.row or view.rows),
             )
-            yield from _same_as_errors(f"view.{part}[{i}]", column, view.columns if part == "column" else ())
-            if column.strip and (part == "counter" or column is not view.columns[-1]):
+            yield from _same_as_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
+            if column.strip and (part == "counter" or column is not view.column[-1]):
                 yield f"view.{part}[{i}].strip: can be set only on the last column"
-    for i, curve in enumerate(view.curves):
+    for i, curve in enumerate(view.curve):
         yield from _curve_errors(f"view.curve[{i}]", curve, processes)
     if window is not None:
         if window.process not in processes:
@@ -51,7 +51,7 @@ def _layout_errors(view: View, processes: tuple[str, ...]) -> Iterator[str]:
     for key, name in placed:
         if name not in processes:
             yield f"{key}: unknown process {name!r}{did_you_mean(name, processes)}"
-    if placed and len(view.columns) < (2 if view.ring else 1):
+    if placed and len(view.column) < (2 if view.ring else 1):
         yield (
             "view: too few columns; `racks` requires a column for the server state, "
             "and `ring` also requires a second column for the number of data rows that the server received"
@@ -59,20 +59,20 @@ def _layout_errors(view: View, processes: tuple[str, ...]) -> Iterator[str]:
 
 
 def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterator[str]:
-    yield from source_errors(f"{key}.of", curve.source, processes)
-    if curve.y_max <= 0:
-        yield f"{key}.full: expected a positive number, not {curve.y_max:g}"
-    if curve.y_below_zero < 0:
-        yield f"{key}.depth: expected 0 or more, not {curve.y_below_zero:g}"
+    yield from source_errors(f"{key}.of", curve.of, processes)
+    if curve.full <= 0:
+        yield f"{key}.full: expected a positive number, not {curve.full:g}"
+    if curve.depth < 0:
+        yield f"{key}.depth: expected 0 or more, not {curve.depth:g}"
     if curve.bad and not COMPARISON.match(curve.bad):
         yield f"{key}.bad: expected a comparison such as '> 1', not {curve.bad!r}"
 
 
 def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
-    if bool(column.source) == bool(column.stages):
+    if bool(column.of) == bool(column.stage):
         yield f"{key}: set either the `source` key or the `stage` key, but not both"
     for i, part in enumerate(selectors_of(column)):
-        yield from source_errors(f"{key}.stage[{i}].of" if column.stages else f"{key}.of", part.source, processes)
+        yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
     if column.until and parse_show(column)[0] != "newest":
@@ -84,7 +84,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
             f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, "
             f"not {column.show!r}"
         )
-    elif parse_show(column)[0] == "each" and (parsed := find_source(column.source)) is not None and not parsed.process:
+    elif parse_show(column)[0] == "each" and (parsed := find_source(column.of)) is not None and not parsed.name:
         yield (
             f"{key}.of: must name a process when `show` is 'each FIELD', "
             "because records from different processes have no defined order"

@@ -28,7 +28,7 @@ def unmatched_source_warnings(drill: DrillSpec, outcomes: Iterable[Outcome]) -> 
     for outcome in outcomes:
         recorded.update(_recorded_sources(Records(Path(outcome.run_dir))))
     for key, source in dict.fromkeys(_sources_with_spec_keys(drill)):
-        text = f"{source.folder}/{source.process}:{source.kind}" if source.process else f"{source.folder}:{source.kind}"
+        text = f"{source.folder}/{source.name}:{source.kind}" if source.name else f"{source.folder}:{source.kind}"
         if text not in recorded:
             yield f"{key}: no record in either run matches {text!r}{did_you_mean(text, sorted(recorded))}"
 

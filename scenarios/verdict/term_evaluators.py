@@ -45,7 +45,7 @@ def wrap_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord
 def matches_source(filtered: FilteredSource, record: SourceRecord) -> bool:
     """Return whether a record belongs to a source and meets its conditions."""
     source = filtered.source
-    if (source.folder, source.kind) != (record.folder, record.kind) or source.process not in ("", record.process):
+    if (source.folder, source.kind) != (record.folder, record.kind) or source.name not in ("", record.process):
         return False
     return all(
         evaluate_test(condition.test, record_field(record.line, condition.field)) for condition in filtered.where

@@ -20,11 +20,11 @@ SAMPLES_MAX = 2_000  # per curve
 
 def update_curves(run: RunView, batch: RecordLines) -> RunView:
     """Return `run` with `batch` added to its curves. The incident's spec selects the records for each curve."""
-    if not run.view_spec.curves:
+    if not run.view_spec.curve:
         return run
     curves = list(run.curves)
-    for i, curve in enumerate(run.view_spec.curves):
-        source = parse_source(curve.source)
+    for i, curve in enumerate(run.view_spec.curve):
+        source = parse_source(curve.of)
         if source.matches_file(batch.file):
             records = [
                 record

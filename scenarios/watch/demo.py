@@ -37,7 +37,7 @@ def headline_number(run: RunView, definition: HeadlineNumber) -> int | None:
 
 
 def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
-    titles = [counter.title for counter in run.view_spec.counters]
+    titles = [counter.title for counter in run.view_spec.counter]
     if definition.dashboard_counter not in titles:
         return None
     found = _NUMBER.match(format_cell(run.counters[titles.index(definition.dashboard_counter)].rated_value))
@@ -45,7 +45,7 @@ def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
 
 
 def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
-    titles = [column.title for column in run.view_spec.columns]
+    titles = [column.title for column in run.view_spec.column]
     if definition.dashboard_column not in titles:
         return None
     index = titles.index(definition.dashboard_column)

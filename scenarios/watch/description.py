@@ -69,7 +69,7 @@ def describe_run(
 
 
 def _initial_row_ids(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
-    id_field = spec.view.workload_row_field
+    id_field = spec.view.workload
     if not id_field or not isinstance(workload, list):
         return ()
     return tuple(str(item[id_field]) for item in workload[:LINES_MAX] if isinstance(item, dict) and id_field in item)

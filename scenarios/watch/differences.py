@@ -84,7 +84,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
         violations_by_rule=_compare_violations_by_rule(pair),
         sufficient_settings=_sufficient_settings(pair, tuple(settings), minimal_fix),
         texts=_compare_final_texts(pair),
-        rule_names={rule.replace("_", " "): label for rule, label in broken.view_spec.rule_labels.items()},
+        rule_names={rule.replace("_", " "): label for rule, label in broken.view_spec.rules.items()},
     )
 
 
@@ -122,9 +122,9 @@ def _compare_counters(pair: RunPair) -> dict[str, Change]:
             *(RatedValue(format_cell(cell.value), rate_value(counter, cell.rated_value)) for cell in (broken, fixed))
         )
         for counter, broken, fixed in zip(
-            pair.broken.view_spec.counters, pair.broken.counters, pair.fixed.counters, strict=False
+            pair.broken.view_spec.counter, pair.broken.counters, pair.fixed.counters, strict=False
         )
-        if broken.value != fixed.value and not (counter.stages and _is_missing_or_worse(counter, broken, fixed))
+        if broken.value != fixed.value and not (counter.stage and _is_missing_or_worse(counter, broken, fixed))
     }
     return dict(sorted(changes.items(), key=lambda item: item[1].broken.rating == item[1].fixed.rating))
 
@@ -138,10 +138,10 @@ def _is_missing_or_worse(counter: Column, broken: Cell, fixed: Cell) -> bool:
 
 def _compare_final_texts(pair: RunPair) -> FinalTexts | None:
     """Return the editors' final texts, or None if the incident has no editors or they are all equal."""
-    if not pair.broken.view_spec.diff_column or pair.broken.view_spec != pair.fixed.view_spec:
+    if not pair.broken.view_spec.texts or pair.broken.view_spec != pair.fixed.view_spec:
         return None
-    columns = pair.broken.view_spec.columns
-    shown = next(i for i, column in enumerate(columns) if column.title == pair.broken.view_spec.diff_column)
+    columns = pair.broken.view_spec.column
+    shown = next(i for i, column in enumerate(columns) if column.title == pair.broken.view_spec.texts)
     typed = next((i for i, column in enumerate(columns) if parse_show(column)[0] == "words"), -1)
     broken, fixed = (_text_by_row(run, shown) for run in pair)
     typed_broken, typed_fixed = (_text_by_row(run, typed) for run in pair)

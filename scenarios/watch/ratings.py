@@ -35,13 +35,13 @@ def rate_value(column: Column, value: object) -> Rating:
 
 def rate_cell(run: RunView, row_name: str, column_index: int) -> Rating:
     """Rate a table cell. An empty cell is neutral."""
-    column = run.view_spec.columns[column_index]
+    column = run.view_spec.column[column_index]
     cells = run.rows.get(row_name, {})
     if column_index not in cells:
         return Rating.NEUTRAL
     # A column with `same_as` is rated by whether it equals the other column, rather than by its own conditions.
     if column.same_as:
-        other = cells.get([candidate.title for candidate in run.view_spec.columns].index(column.same_as))
+        other = cells.get([candidate.title for candidate in run.view_spec.column].index(column.same_as))
         if other is not None:
             return Rating.GOOD if cells[column_index].rated_value == other.rated_value else Rating.BAD
     return rate_value(column, cells[column_index].rated_value)
@@ -55,7 +55,7 @@ def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[CellRef]:
     if broken.view_spec != fixed.view_spec:
         return frozenset()
     cells = {CellRef(name, i) for name, row in broken.rows.items() for i in row}
-    counters = zip(broken.view_spec.counters, broken.counters, fixed.counters, strict=False)
+    counters = zip(broken.view_spec.counter, broken.counters, fixed.counters, strict=False)
     return frozenset(
         {cell for cell in cells if all(rate_cell(run, *cell) is Rating.BAD for run in (broken, fixed))}
         | {

@@ -84,8 +84,8 @@ def apply_updates(run: RunView, updates: Iterable[RunUpdate]) -> RunView:
 
 def _apply_description(run: RunView, description: RunDescription) -> RunView:
     counters = tuple(
-        Cell(None if counter.stages or parse_show(counter)[0] == "newest" else 0, 0)
-        for counter in description.view_spec.counters
+        Cell(None if counter.stage or parse_show(counter)[0] == "newest" else 0, 0)
+        for counter in description.view_spec.counter
     )
     processes = {member.name: ObservedProcess(member.name) for member in description.processes}
     rows: dict[str, dict[int, Cell]] = {row: {} for row in description.initial_row_ids[:ROWS_MAX]}
@@ -96,7 +96,7 @@ def _apply_description(run: RunView, description: RunDescription) -> RunView:
         processes=processes,
         rows=rows,
         counters=counters,
-        curves=((),) * len(description.view_spec.curves),
+        curves=((),) * len(description.view_spec.curve),
     )
 
 

@@ -34,9 +34,9 @@ class _Draft:
         self._run = run
         self._file = file
         spec = run.view_spec
-        self._row_field = spec.row_field
-        self._columns = [(i, column) for i, column in enumerate(spec.columns) if concerns_file(column, file)]
-        self._counters = [(i, counter) for i, counter in enumerate(spec.counters) if concerns_file(counter, file)]
+        self._row_field = spec.rows
+        self._columns = [(i, column) for i, column in enumerate(spec.column) if concerns_file(column, file)]
+        self._counters = [(i, counter) for i, counter in enumerate(spec.counter) if concerns_file(counter, file)]
         self._rows = dict(run.rows)
         self._copied_rows: set[str] = set()
         self._omitted_rows = run.omitted_rows
@@ -76,7 +76,7 @@ class _Draft:
             definition = matching_selector(column, self._file, kind, record)
             if definition is None:
                 continue
-            row_id = record_field(record, definition.row_field or self._row_field)
+            row_id = record_field(record, definition.row or self._row_field)
             row_name = request_row if row_id is None else str(row_id)
             if row_name is None:
                 continue

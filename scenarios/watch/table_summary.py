@@ -49,7 +49,7 @@ class TableSummary(NamedTuple):
 def summarize_tables(pair: RunPair) -> TableSummary:
     """Summarize the table rows that the fix improved."""
     names = list(dict.fromkeys(name for run in pair for name in run.rows))
-    columns = pair.broken.view_spec.columns if pair.broken.view_spec == pair.fixed.view_spec else ()
+    columns = pair.broken.view_spec.column if pair.broken.view_spec == pair.fixed.view_spec else ()
     improved_by_column = {
         i: improved
         for i, column in enumerate(columns)

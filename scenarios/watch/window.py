@@ -39,7 +39,7 @@ def update_window_times(run: RunView, batch: RecordLines) -> RunView:
     def with_new_times(known_ns: tuple[int, ...], source_text: str) -> tuple[int, ...]:
         source = parse_source(source_text)
         if source.matches_file(batch.file) and (
-            source.process or batch.file.partition("/")[2] == f"{window.process}.jsonl"
+            source.name or batch.file.partition("/")[2] == f"{window.process}.jsonl"
         ):
             times = [record_time_ns(record) for record in batch.lines if kind_of(batch.file, record) == source.kind]
             return tuple(sorted((*known_ns, *times))[:WINDOW_TIMES_MAX])

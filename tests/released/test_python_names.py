@@ -21,7 +21,6 @@ from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import Change, Persisted, Tick
 from cluster.runtime import native
 from scenarios.card import view
-from scenarios.spec.view import Column as CurrentColumn
 from tests.released.samples import RELEASES
 from tests.released.signatures import find_problem, read_names
 
@@ -87,6 +86,20 @@ def test_moved_module_shares_its_objects_with_the_current_one():
     from scenarios.kit.locks import open_lock
 
     assert scenarios.kit.locks.open_lock is locks.open_lock is open_lock is current.open_lock
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *(f"scenarios.card.view:{name}" for name in ("Column", "Curve", "Source", "View", "Window")),
+        *(f"cluster.check.judge:{name}" for name in ("Judgement", "KeyViolation")),
+    ],
+)
+def test_released_struct_keeps_its_field_names(name):
+    """An adapter would not do: `replace` and the constructors of subclasses accept only the real field names."""
+    released_fields = [field for field in read_names(RELEASES[-1])[name] if field != "*"]
+    assert released_fields
+    assert set(released_fields) <= set(resolve_name(name).__struct_fields__)
 
 
 def test_command_functions():
@@ -195,8 +208,7 @@ def test_view_classes_keep_their_positional_order():
         "> 1",
         "== 1",
     )
-    assert type(column) is CurrentColumn
-    assert isinstance(column, view.Column)
+    assert type(column) is view.Column
     assert isinstance(column, Column)
     orders = View("orders", "order", "id", (column,), counter=(column,))
     assert orders.column == orders.counter == (column,)

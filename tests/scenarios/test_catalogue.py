@@ -48,7 +48,7 @@ def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
 @each_card
 def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None:
     judge = inspect.getsource(load_incident(card.slug).oracle)
-    assert [rule for rule in card.view.rule_labels if f'"{rule}"' not in judge] == []
+    assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
 
 
 def is_alternative(cure):

@@ -50,7 +50,7 @@ class RegisterReport(NamedTuple):
 
     def build_witnesses(self) -> list[Witness]:
         """Build the witness of the first violation, if there is one. This can be slow."""
-        return [build_witness(finding, self.operations.by_key[finding.key]) for finding in self.result.violations[:1]]
+        return [build_witness(finding, self.operations.by_key[finding.key]) for finding in self.result.findings[:1]]
 
 
 def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:
@@ -87,7 +87,7 @@ def format_details(
             else []
         )
         lines += ["", *_format_headline(witness, width), *hint, "", *draw_witness(witness, width)]
-    others = [finding.key or "the register" for finding in result.violations[1:]]
+    others = [finding.key or "the register" for finding in result.findings[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
@@ -178,15 +178,15 @@ def _describe_reason(reason: Reason) -> str:
 
 def _format_undecided_keys(operations: Operations, result: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
-    others = {key: reason for key, reason in result.undecided.items() if key not in result.required_initial_values}
+    others = {key: reason for key, reason in result.undecided.items() if key not in result.first_values}
     for key, reason in list(others.items())[:_UNDECIDED_KEYS_SHOWN_MAX]:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
     if len(others) > _UNDECIDED_KEYS_SHOWN_MAX:
         lines.append(f"undecided: {_describe_omitted_keys(len(others))}")
     if not operations.completed:
         lines.append("the history cannot be checked because no operation succeeded")
-    if result.required_initial_values:
-        lines += _format_initial_values(result.required_initial_values, len(operations.by_key), width)
+    if result.first_values:
+        lines += _format_initial_values(result.first_values, len(operations.by_key), width)
     return lines
 
 
@@ -240,9 +240,9 @@ def build_json_report(
         "keys": len(operations.by_key),
         "ms": elapsed_ms,
         "steps": result.steps,
-        "violated": [finding.key for finding in result.violations],
+        "violated": [finding.key for finding in result.findings],
         "undecided": result.undecided,
-        "first_values": result.required_initial_values,
+        "first_values": result.first_values,
         "passed_over": operations.passed_over,
         "witness": _witness_document(witnesses[0]) if witnesses else None,
     }

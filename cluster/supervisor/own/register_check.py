@@ -97,8 +97,8 @@ class RegisterCheck:
         lines = sorted((line for key in keys for line in histories[key]), key=lambda line: line.at_us)
         operations = build_operations(entries_of_recording(lines))
         result = check_history(operations)
-        if result.violations:
-            finding = result.violations[0]
+        if result.findings:
+            finding = result.findings[0]
             witness = build_witness(finding, operations.by_key[finding.key])
             culprit = finding.operation
             detail = ViolationDetail(

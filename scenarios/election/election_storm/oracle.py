@@ -66,7 +66,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         and _count_messages_during_flap(records, flap) >= MIN_DELAYED_MESSAGES,
         "the linearizability check was conclusive": not result.undecided,
     }
-    violations = [_build_linearizability_violation(finding, history) for finding in result.violations]
+    violations = [_build_linearizability_violation(finding, history) for finding in result.findings]
     if result.verdict != LINEARIZABLE and not violations:
         coverage["the linearizability check was conclusive"] = False
     if flap is None:

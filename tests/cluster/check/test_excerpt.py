@@ -59,5 +59,5 @@ def test_excerpts_of_a_linearizable_append_history_are_linearizable(empty: Any) 
 
 def test_witness_on_a_key_with_appends_keeps_the_observed_write() -> None:
     result, operations = check_key(sequential(("put", "a", "ok"), ("append", "b", "ok"), ("get", "a", "ok")))
-    witness = build_witness(result.violations[0], operations)
+    witness = build_witness(result.findings[0], operations)
     assert [shown.operation.name for shown in witness.operations] == ["put", "append", "get"]

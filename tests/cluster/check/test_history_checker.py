@@ -55,7 +55,7 @@ def check_records(records: list[Record], steps: int = history_checker.STEPS_MAX)
 
 
 def violation_positions(result: HistoryResult) -> list[int]:
-    return [finding.position for finding in result.violations]
+    return [finding.place for finding in result.findings]
 
 
 @pytest.fixture
@@ -293,7 +293,7 @@ def test_ten_thousand_operations_on_two_hundred_registers() -> None:
     lines[reads[0]] = HistoryLine(lines[reads[0]].process, "ok", "read", key, old, 0, "n1")
     result = check_lines(lines)
     assert violation_positions(result) == [reads[0] + 1]
-    assert result.violations[0].key == f'"{key}"'
+    assert result.findings[0].key == f'"{key}"'
 
 
 @pytest.mark.usefixtures("step_by_step")
@@ -352,7 +352,7 @@ def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPa
         rng = random.Random(seed)
         values = list("abc")[: rng.randrange(1, 4)]
         lines = random_history(rng, rng.randrange(4, 13), rng.randrange(2, 5), values)
-        assert bool(check_lines(lines).violations) == (histories.first_inexplicable(lines) is not None), seed
+        assert bool(check_lines(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
 
 
 # ---- bounds ---------------------------------------------------------------------------------------------------------
@@ -378,7 +378,7 @@ def stale(key: str) -> list[Record]:
 
 def test_reaching_a_limit_gives_unknown_with_a_reason() -> None:
     result = check_records(hard("h"), steps=300)
-    assert (result.verdict, result.violations) == ("unknown", ())
+    assert (result.verdict, result.findings) == ("unknown", ())
     assert result.undecided == {'"h"': "search limit of 300 steps reached"}
     assert result.steps < 300 + 2 * history_checker.SLICE_STEPS
 
@@ -387,7 +387,7 @@ def test_hard_key_does_not_hide_a_violation_on_another() -> None:
     hard_first = [*hard("h"), *[record for n in range(20) for record in stale(f"k{n}")]]
     result = check_records(hard_first, steps=50_000)
     assert result.verdict == "not-linearizable"
-    assert '"k7"' in [finding.key for finding in result.violations]
+    assert '"k7"' in [finding.key for finding in result.findings]
     assert result.steps < 20 * history_checker.SLICE_STEPS, "the hard key had its turns, and no more"
 
 

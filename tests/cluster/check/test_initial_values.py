@@ -85,12 +85,8 @@ def test_registers_match_brute_force_for_any_initial_value(who: str, seeds: int)
         if verdict == "not-linearizable":
             assert violation_positions(judgement) == [detail], seed
         else:
-            assert judgement.required_initial_values == (
-                {'"x"': judgement.required_initial_values['"x"']} if detail else {}
-            ), seed
-            assert {value.strip('"') for value in judgement.required_initial_values.get('"x"', ())} == (
-                detail or set()
-            ), seed
+            assert judgement.first_values == ({'"x"': judgement.first_values['"x"']} if detail else {}), seed
+            assert {value.strip('"') for value in judgement.first_values.get('"x"', ())} == (detail or set()), seed
         verdicts[verdict] += 1
     assert min(verdicts.values()) > seeds * 12 // 100, "all three occur"
 
@@ -125,7 +121,7 @@ def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) 
                 if any(objects.linearizable(records, empty, first) for first in firsts)
                 else "not-linearizable"
             )
-            assert bool(judgement.required_initial_values) == (wanted == "unknown"), seed
+            assert bool(judgement.first_values) == (wanted == "unknown"), seed
         assert judgement.verdict == wanted, seed
         if wanted == "not-linearizable":
             assert violation_positions(judgement) == [
@@ -143,7 +139,7 @@ def test_witness_proves_its_violation_from_its_initial_value(seeds: int) -> None
         operations = build_operations(
             entries(random_history(rng, rng.randrange(2, 12), rng.randrange(2, 6), list("abc")[: rng.randrange(1, 4)]))
         )
-        for finding in check_history(operations, initial=UNSTATED).violations:
+        for finding in check_history(operations, initial=UNSTATED).findings:
             assert proves(build_witness(finding, operations.by_key[finding.key])), seed
             found += 1
     assert found > seeds // 4

@@ -21,7 +21,7 @@ from tests.marks import exhaustive_except
 
 def first_witness(operations_of: object) -> Witness | None:
     operations = build_operations(operations_of)  # type: ignore[arg-type]
-    found = check_history(operations).violations
+    found = check_history(operations).findings
     return build_witness(found[0], operations.by_key[found[0].key]) if found else None
 
 

@@ -97,7 +97,7 @@ def test_invalid_stage_and_place_errors_name_the_key(old: str, new: str, said: s
 
 
 def test_every_implemented_incident_has_a_view() -> None:
-    assert [card.slug for card in load_specs() if not card.view.columns and not card.view.counters] == []
+    assert [card.slug for card in load_specs() if not card.view.column and not card.view.counter] == []
 
 
 @pytest.mark.parametrize(
@@ -126,11 +126,11 @@ def test_field_is_found_in_the_record_or_its_payload() -> None:
     assert record_field({"type": "ok", "value": {"key": "k", "value": "v"}}, "value") == "v"
     assert record_field({"type": "ok", "value": "v"}, "value") == "v"
     assert record_field(history, "nothing") is None
-    assert meets_conditions(Column(title="t", source="history:ok", where={"f": "charge", "cents": "7"}), history)
-    assert not meets_conditions(Column(title="t", source="history:ok", where={"f": "refund"}), history)
+    assert meets_conditions(Column(title="t", of="history:ok", where={"f": "charge", "cents": "7"}), history)
+    assert not meets_conditions(Column(title="t", of="history:ok", where={"f": "refund"}), history)
     visit = {"type": "ok", "f": "buy", "time": 17, "value": {"time": "first"}}
-    assert meets_conditions(Column(title="t", source="history:ok", where={"f": "buy", "time": "first"}), visit)
-    assert not meets_conditions(Column(title="t", source="history:ok", where={"f": "buy", "time": "again"}), visit)
+    assert meets_conditions(Column(title="t", of="history:ok", where={"f": "buy", "time": "first"}), visit)
+    assert not meets_conditions(Column(title="t", of="history:ok", where={"f": "buy", "time": "again"}), visit)
 
 
 def test_source_matches_only_its_files() -> None:
@@ -138,8 +138,7 @@ def test_source_matches_only_its_files() -> None:
     assert not parse_source("ledger/payd:charged").matches_file("ledger/mail.jsonl")
     assert parse_source("trace:lock.acquired").matches_file("trace/w2.jsonl")
     assert [
-        parse_show(Column(title="", source="", show=show))
-        for show in ("count", "sum cents", "repeats job batch", "caller")
+        parse_show(Column(title="", of="", show=show)) for show in ("count", "sum cents", "repeats job batch", "caller")
     ] == [
         ("count", ""),
         ("sum", "cents"),
@@ -155,7 +154,7 @@ BOUNDS = {"reported user count (actual 60000)", "failed probes"}
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
 def test_total_with_an_expected_value_shows_it(card: IncidentSpec) -> None:
     """A first-time reader of "refunds 43 → 40" cannot know that 40 are expected."""
-    totals = {counter.title: counter.bad.split() for counter in card.view.counters if counter.title not in BOUNDS}
+    totals = {counter.title: counter.bad.split() for counter in card.view.counter if counter.title not in BOUNDS}
     due = {
         title: bad[1]
         for title, bad in totals.items()

@@ -19,11 +19,11 @@ from tests.tui.golden.recorded_runs import incidents_at
 
 VIEW = View(
     title="orders",
-    columns=(
-        Column(title="charges", source="ledger:charged", bad="> 1"),
-        Column(title="refused", source="ledger:refused", good="> 0"),
+    column=(
+        Column(title="charges", of="ledger:charged", bad="> 1"),
+        Column(title="refused", of="ledger:refused", good="> 0"),
     ),
-    counters=(Column(title="sent", source="ledger:sent"), Column(title="charged", source="ledger:charged", bad="> 2")),
+    counter=(Column(title="sent", of="ledger:sent"), Column(title="charged", of="ledger:charged", bad="> 2")),
 )
 
 
@@ -96,13 +96,13 @@ def test_unaffected_rows_are_omitted_when_others_are_affected() -> None:
 
 def test_column_is_shown_with_the_column_it_must_equal() -> None:
     reads = (
-        Column(title="Europe reads", source="ledger:eu"),
-        Column(title="America reads", source="ledger:us", same_as="Europe reads"),
+        Column(title="Europe reads", of="ledger:eu"),
+        Column(title="America reads", of="ledger:us", same_as="Europe reads"),
     )
     sides = (
         replace(
             run,
-            description=replace(run.description, view_spec=replace(VIEW, columns=reads, counters=())),
+            description=replace(run.description, view_spec=replace(VIEW, column=reads, counter=())),
             rows={"k": {0: Cell(europe, 0), 1: Cell("u", 0)}},
         )
         for run, europe in ((BROKEN, "e"), (CANONICAL, "u"))
@@ -180,10 +180,10 @@ def test_recorded_pair_is_summarized_in_one_row() -> None:
 
 def test_diverged_texts_are_shown_with_the_typed_input() -> None:
     columns = (
-        Column(title="text", source="trace:shown", show="text"),
-        Column(title="typed", source="history:invoke", show="words word"),
+        Column(title="text", of="trace:shown", show="text"),
+        Column(title="typed", of="history:invoke", show="words word"),
     )
-    view = View(title="text of", row_field="process", diff_column="text", columns=columns)
+    view = View(title="text of", rows="process", texts="text", column=columns)
     torn, whole = (
         {"alice": "GO the OD night ", "bob": "GOOD the night "},
         dict.fromkeys(("alice", "bob"), "GOOD the night "),
@@ -214,9 +214,7 @@ def test_violated_rules_have_descriptions() -> None:
     assert rules["paid twice"] == Change(RatedValue("3", Rating.BAD), RatedValue("0"))
     named = replace(
         broken,
-        description=replace(
-            broken.description, view_spec=replace(VIEW, rule_labels={"lost_write": "writes that are gone"})
-        ),
+        description=replace(broken.description, view_spec=replace(VIEW, rules={"lost_write": "writes that are gone"})),
     )
     assert compare_runs(named, CANONICAL).rule_names == {"lost write": "writes that are gone"}
 
@@ -234,11 +232,11 @@ def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
 def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
     before: str, after: str, told: list[str]
 ) -> None:
-    sent_on = Column(title="sent on", bad="!= 0 %", stages=(ColumnStage(source="trace:redirects", text="{percent} %"),))
+    sent_on = Column(title="sent on", bad="!= 0 %", stage=(ColumnStage(of="trace:redirects", text="{percent} %"),))
     broken, canonical = (
         replace(
             run,
-            description=replace(run.description, view_spec=replace(VIEW, counters=(sent_on,))),
+            description=replace(run.description, view_spec=replace(VIEW, counter=(sent_on,))),
             counters=(Cell(value, 0),),
         )
         for run, value in ((BROKEN, before), (CANONICAL, after))

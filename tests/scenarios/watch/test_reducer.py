@@ -42,7 +42,7 @@ def run_of(*news: RunUpdate) -> RunView:
 def test_finished_run_is_loaded_from_its_files(tmp_path: Path) -> None:
     run = apply_updates(RunView(), load_updates(CARD, stale_lock_run(tmp_path, TWICE)))
     assert {
-        row: {CARD.view.columns[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
+        row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
     } == {order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS}
     assert [cell.value for cell in run.counters] == [4, 0]
     assert run.record_counts["ledger/payd.jsonl:charged"] == 4
@@ -153,8 +153,8 @@ def test_hits_of_an_armed_fault_are_counted_on_that_fault() -> None:
 
 
 def test_outcome_without_a_row_uses_the_row_of_its_request() -> None:
-    silence = Column(title="silence", source="history:info")
-    view = msgspec.structs.replace(OPENED.view_spec, columns=(silence,))
+    silence = Column(title="silence", of="history:info")
+    view = msgspec.structs.replace(OPENED.view_spec, column=(silence,))
     lines = (
         {"index": 1, "time": 1, "type": "invoke", "value": {"order": "order-2"}},
         {"index": 1, "time": 2, "type": "info", "value": {"error": "no answer"}},
@@ -233,7 +233,7 @@ def test_cell_is_cleared_only_by_its_matching_record() -> None:
     first = describe_run(
         card, RunParams(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
     )
-    place = [column.title for column in card.view.columns].index("locked by")
+    place = [column.title for column in card.view.column].index("locked by")
     lines = [
         {"kind": "prepared", "account": "A1", "txn": "t1"},
         {"kind": "prepared", "account": "A2", "txn": "t2"},
@@ -298,9 +298,9 @@ def test_malformed_record_does_not_prevent_loading(tmp_path: Path, file: str, li
 
 
 def test_words_column_appends_and_keeps_the_first_words() -> None:
-    typed = Column(title="typed", source="history:invoke", show="words word")
+    typed = Column(title="typed", of="history:invoke", show="words word")
     first = msgspec.structs.replace(
-        OPENED, view_spec=msgspec.structs.replace(OPENED.view_spec, row_field="process", columns=(typed,))
+        OPENED, view_spec=msgspec.structs.replace(OPENED.view_spec, rows="process", column=(typed,))
     )
     lines = [{"time": i, "type": "invoke", "process": "w1", "value": {"word": f"word{i}"}} for i in range(100)]
     shown = (
@@ -313,8 +313,8 @@ def test_words_column_appends_and_keeps_the_first_words() -> None:
 
 
 def test_repeats_column_counts_only_values_seen_before() -> None:
-    column = Column(title="again", source="ledger/payd:charged", show="repeats order caller")
-    view = msgspec.structs.replace(OPENED.view_spec, columns=(column,), counters=())
+    column = Column(title="again", of="ledger/payd:charged", show="repeats order caller")
+    view = msgspec.structs.replace(OPENED.view_spec, column=(column,), counter=())
     callers = ("w1", "w2", "w1", "w1")
     lines = tuple(
         {"mono_ns": n, "kind": "charged", "order": ORDERS[0], "caller": caller} for n, caller in enumerate(callers)

@@ -23,7 +23,7 @@ def stale(old: str, new: str, process: str = "7") -> Witness:
         for kind in ("invoke", "ok")
     ]
     operations = build_operations(read("\n".join(records)))
-    (finding,) = check_history(operations).violations
+    (finding,) = check_history(operations).findings
     return build_witness(finding, operations.by_key[""])
 
 

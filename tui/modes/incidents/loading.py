@@ -103,7 +103,7 @@ def build_incident_details(incident: ListedIncident) -> IncidentDetails:
         settings,
         lesson=" ".join(spec.drill.lesson.split()),
         root_cause=spec.drill.right,
-        vulnerable_window=spec.window.description if spec.window is not None else "",
+        vulnerable_window=spec.window.what if spec.window is not None else "",
         runs_sequentially=spec.scenario.must_run_alone,
         symptoms=tuple(observable.description for observable in spec.observables),
         fault_kinds=tuple(

@@ -66,7 +66,7 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
 
 def _impact_from_counters(run: RunView) -> Impact | None:
     """Return a provisional impact from the first whole-number counter that has a `bad` condition, or None."""
-    for counter, cell in zip(run.view_spec.counters, run.counters, strict=True):
+    for counter, cell in zip(run.view_spec.counter, run.counters, strict=True):
         match = _WHOLE_NUMBER.match(format_cell(cell.rated_value))
         if counter.bad and match is not None:
             style = "warn" if rate_value(counter, cell.rated_value) is Rating.BAD else "text"
@@ -89,9 +89,7 @@ def _impact_from_rows(run: RunView) -> Impact | None:
 
     Return None if the table is empty or has no condition for wrong values.
     """
-    tested = [
-        i for i, column in enumerate(run.view_spec.columns) if (column.bad or column.same_as) and not column.strip
-    ]
+    tested = [i for i, column in enumerate(run.view_spec.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None
     affected = sum(any(rate_cell(run, name, i) is Rating.BAD for i in tested) for name in run.rows)

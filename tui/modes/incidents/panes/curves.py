@@ -30,8 +30,8 @@ def render_charts(
     run: RunView, all_runs: Sequence[RunView], width: int, height: int, *, ascii: bool
 ) -> list[list[Span]]:
     """Render as many of a run's charts as fit, stacked vertically. The runs in `all_runs` share the time scale."""
-    curves = run.view_spec.curves
-    shown = curves[: height // (CHART_HEIGHT_MIN + any(curve.y_below_zero for curve in curves))]
+    curves = run.view_spec.curve
+    shown = curves[: height // (CHART_HEIGHT_MIN + any(curve.depth for curve in curves))]
     if not shown or not run.workload_start_ns:
         return []
     chart_height = min(CHART_HEIGHT_MAX, height // len(shown) - 1)
@@ -54,7 +54,7 @@ def render_charts(
 def _peak_label(curve: Curve, samples: Sequence[Sample]) -> Span:
     """Describe the peak, and also the latest value if the curve can be negative."""
     values = [sample.value for sample in samples] or [0]
-    if curve.y_below_zero:
+    if curve.depth:
         return f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}", _style_of_value(
             curve, values[-1]
         )
@@ -104,13 +104,13 @@ def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, as
     # The vertical axis runs from `-curve.depth` to `curve.full`, so a depth of 0 draws no negative values. Negative
     # values go below a zero line, on the same scale as positive values as far as the height allows.
     negative_rows = (
-        min(chart_height - 1, max(1, round(chart_height * curve.y_below_zero / (curve.y_max + curve.y_below_zero))))
-        if curve.y_below_zero
+        min(chart_height - 1, max(1, round(chart_height * curve.depth / (curve.full + curve.depth))))
+        if curve.depth
         else 0
     )
     positive_rows = chart_height - negative_rows
     eighths = [
-        min(8 * positive_rows, max(1 if value > 0 else 0, round(8 * positive_rows * value / curve.y_max)))
+        min(8 * positive_rows, max(1 if value > 0 else 0, round(8 * positive_rows * value / curve.full)))
         for value in values
     ]
     lines = [
@@ -124,7 +124,7 @@ def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, as
     ]
     halves = (
         [
-            min(2 * negative_rows, max(1, round(2 * negative_rows * -value / curve.y_below_zero))) if value < 0 else 0
+            min(2 * negative_rows, max(1, round(2 * negative_rows * -value / curve.depth))) if value < 0 else 0
             for value in values
         ]
         if negative_rows

@@ -25,7 +25,7 @@ TextRange = tuple[int, int]  # start and end offset in a text
 
 def render_editors(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render all editors. `height` must allow `MIN_LINES` lines for each."""
-    column = [column.title for column in run.view_spec.columns].index(run.view_spec.diff_column)
+    column = [column.title for column in run.view_spec.column].index(run.view_spec.texts)
     cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
     texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
     lines_each, spare = divmod(height, max(1, len(texts)))
@@ -47,8 +47,8 @@ def _render_title(
     spans: list[Span] = [process_glyph(run.processes[editor], run, ascii=ui.ascii), (editor, "title"), ("  ", "")]
     spans.append(("✓ in sync", "good") if is_in_sync else ("differs", "warn"))
     for i, cell in sorted(run.rows[editor].items()):
-        metric = [("  ", ""), (f"{run.view_spec.columns[i].title} ", "dim"), (format_cell(cell.value), "")]
-        is_text = i == column_index or parse_show(run.view_spec.columns[i])[0] == "words"
+        metric = [("  ", ""), (f"{run.view_spec.column[i].title} ", "dim"), (format_cell(cell.value), "")]
+        is_text = i == column_index or parse_show(run.view_spec.column[i])[0] == "words"
         if not is_text and cell.value is not None and width_of(spans) + width_of(metric) <= width:
             spans += metric
     return spans

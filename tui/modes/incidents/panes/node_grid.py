@@ -65,7 +65,7 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
     assert grid is not None
     good_count = sum(cell_mark(run, name, 0)[1] == "good" for name in names)
     lines: list[list[Span]] = [
-        [(f" {run.view_spec.columns[0].title} ", "axis"), _render_good_count(good_count, len(names))]
+        [(f" {run.view_spec.column[0].title} ", "axis"), _render_good_count(good_count, len(names))]
     ]
     for start in range(0, len(names), grid.boxes_per_line):
         block: list[list[Span]] = [[(" ", "")] for _ in range(grid.box_height)]

@@ -65,7 +65,7 @@ def _has_pending_value(run: RunView, row_name: str) -> bool:
     cells = run.rows.get(row_name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
-        for i, column in enumerate(run.view_spec.columns)
+        for i, column in enumerate(run.view_spec.column)
     )
 
 
@@ -74,7 +74,7 @@ def _differs_between_variants(all_runs: list[RunView], row_name: str) -> bool:
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
     return any(
-        len({rate_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view_spec.columns))
+        len({rate_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view_spec.column))
     )
 
 

@@ -41,7 +41,7 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
             [*lines, *_render_preview(view, variant, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
         )
     all_runs = [view.runs[other] for other in VARIANTS if other in view.runs and _has_same_rows(view.runs[other], run)]
-    if run.view_spec.counters:
+    if run.view_spec.counter:
         counters = _render_counters(run)
         if _counters_fit_on_state_line(view, width):
             lines[0] += counters
@@ -88,7 +88,7 @@ def _render_diagram_or_table(run: RunView, all_runs: list[RunView], ui: UiState,
     """Render the incident's diagram or table. If the spec has neither, count the records that the processes wrote."""
     if (diagram := render_diagram(run, all_runs, ui, width, height)) is not None:
         return diagram
-    return render_table(run, all_runs, ui, width, height) if run.view_spec.columns else _render_record_counts(run)
+    return render_table(run, all_runs, ui, width, height) if run.view_spec.column else _render_record_counts(run)
 
 
 def render_diagram(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[Line] | None:
@@ -98,19 +98,19 @@ def render_diagram(run: RunView, all_runs: list[RunView], ui: UiState, width: in
         return ring.render_ring(run, ui, width, height)
     if view.racks and (width - 1) // len(view.racks) >= RACK_WIDTH_MIN:
         return render_racks(run, ui, width, height)
-    if view.diff_column and width >= editor_texts.MIN_WIDTH and height > editor_texts.MIN_LINES * max(1, len(run.rows)):
+    if view.texts and width >= editor_texts.MIN_WIDTH and height > editor_texts.MIN_LINES * max(1, len(run.rows)):
         return editor_texts.render_editors(run, ui, width, height - bool(view.note))
     for reserved_lines in (
-        (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curves), bool(view.note), 0) if view.as_boxes else ()
+        (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curve), bool(view.note), 0) if view.cells else ()
     ):
         if (
             node_grid.find_grid_layout(node_grid.sorted_node_names(all_runs), width, height - reserved_lines)
             is not None
         ):
             return node_grid.render_grid(run, all_runs, ui, width, height - reserved_lines)
-    if view.as_glyph_grid and width >= tiles.MIN_WIDTH * len(view.columns) and height >= tiles.MIN_HEIGHT:
+    if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
         return tiles.render_tiles(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
-    if view.columns and view.columns[-1].strip:
+    if view.column and view.column[-1].strip:
         return strips.render_strips(run, width, height - bool(view.note), ui)
     return None
 
@@ -119,9 +119,7 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
     """Return whether the tables of two runs have the same rows, so that their panels can be lined up."""
     if other.description is None or run.description is None:
         return False
-    if not (
-        run.description.initial_row_ids or run.view_spec.row_field == "process"
-    ):  # row names may depend on the seed
+    if not (run.description.initial_row_ids or run.view_spec.rows == "process"):  # row names may depend on the seed
         return other.description.seed == run.description.seed
     return set(other.description.initial_row_ids) == set(run.description.initial_row_ids)
 
@@ -160,11 +158,11 @@ def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
     If not all fit, first omit those for which the spec defines no condition, such as `good` or `bad`.
     """
     parts: list[Line] = []
-    for i, (counter, cell) in enumerate(zip(run.view_spec.counters, run.counters, strict=True)):
+    for i, (counter, cell) in enumerate(zip(run.view_spec.counter, run.counters, strict=True)):
         glyph, style = counter_mark(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
         parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
-    kept = columns_that_fit(run.view_spec.counters, [width_of(part) - COLUMN_GAP for part in parts], max_width)
+    kept = columns_that_fit(run.view_spec.counter, [width_of(part) - COLUMN_GAP for part in parts], max_width)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
 
 

@@ -33,7 +33,7 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
     `all_runs` holds the incident's runs with and without the fix. Their tables get the same rows and column widths.
     """
     all_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
-    rows_are_processes = run.view_spec.row_field == "process"
+    rows_are_processes = run.view_spec.rows == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
     names = select_rows(all_names, all_runs, max(0, height - 1))
     hidden = len(all_names) - len(names)
@@ -45,9 +45,9 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
     first_offset = 1 + COLUMN_GAP + min(NAME_WIDTH_MAX, max([len(run.view_spec.title), *map(len, names)], default=0))
     widths = [
         max([len(column.title), *(len(rendered[name][i][0]) for rendered in texts_by_run for name in names)])
-        for i, column in enumerate(run.view_spec.columns)
+        for i, column in enumerate(run.view_spec.column)
     ]
-    columns = columns_that_fit(run.view_spec.columns, widths, width - first_offset)
+    columns = columns_that_fit(run.view_spec.column, widths, width - first_offset)
     offsets = {i: first_offset + sum(widths[other] + COLUMN_GAP for other in columns if other < i) for i in columns}
     lines = [_render_heading(run, offsets)]
     for name in names:
@@ -77,9 +77,9 @@ def _format_values_by_row(run: RunView, row_names: list[str]) -> dict[str, list[
     """Map each row name to its formatted values, one per column."""
     now_ns = run.ended_ns or run.now_ns
     texts = {
-        name: [_format_value(run, name, i, now_ns) for i in range(len(run.view_spec.columns))] for name in row_names
+        name: [_format_value(run, name, i, now_ns) for i in range(len(run.view_spec.column))] for name in row_names
     }
-    for name in row_names if run.view_spec.row_field == "process" else ():
+    for name in row_names if run.view_spec.rows == "process" else ():
         texts[name][0] = describe_activity(run, name) if name in run.processes else texts[name][0]
     return texts
 
@@ -110,15 +110,15 @@ def _render_heading(run: RunView, offsets: dict[int, int]) -> Line:
     spans: list[Span] = [(f" {run.view_spec.title}", "axis")]
     for i, offset in offsets.items():
         pad(spans, offset)
-        spans.append((run.view_spec.columns[i].title, "axis"))
-    missing = len(run.view_spec.columns) - len(offsets)
+        spans.append((run.view_spec.column[i].title, "axis"))
+    missing = len(run.view_spec.column) - len(offsets)
     return [*spans, (f"  +{missing}", "dim")] if missing else spans
 
 
 def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -> Span:
     """Render the value in row `row_name` and column `column_index`."""
     cell = run.rows.get(row_name, {}).get(column_index)
-    column = run.view_spec.columns[column_index]
+    column = run.view_spec.column[column_index]
     if cell is None:
         return "·", "faint"
     if column.until:  # such a value is pending until a later record clears it, so show its age

@@ -97,11 +97,11 @@ def _last_start_ns(process: ObservedProcess) -> int:
 def render_server_values(run: RunView, name: str, first_column: int = 1) -> list[list[Span]]:
     """Render a server's non-empty table values from `first_column` on, each after its column title."""
     parts: list[list[Span]] = []
-    for i, column in enumerate(run.view_spec.columns):
+    for i, column in enumerate(run.view_spec.column):
         cell = run.rows.get(name, {}).get(i)
         if i >= first_column and cell is not None and cell.value not in (None, ""):
             # A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
-            parts.append([*([] if column.stages else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
+            parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
     return parts
 
 

@@ -38,8 +38,8 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     names = all_names[scrolling.first_visible_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
     if not names:
         return []
-    column = run.view_spec.columns[-1]
-    last = len(run.view_spec.columns) - 1
+    column = run.view_spec.column[-1]
+    last = len(run.view_spec.column) - 1
     strips = {name: _decode_strip(run, name, last) for name in names}
     texts = {name: [_format_value(run, name, i) for i in range(last)] for name in names}
     starts = [1 + COLUMN_GAP + max(len(run.view_spec.title), *map(len, names))]
@@ -47,7 +47,7 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
         starts.append(
             starts[-1]
             + COLUMN_GAP
-            + max(len(run.view_spec.columns[i].title), *(len(texts[name][i][0]) for name in names))
+            + max(len(run.view_spec.column[i].title), *(len(texts[name][i][0]) for name in names))
         )
     cells_per_line = max(STRIP_WIDTH_MIN, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
@@ -58,7 +58,7 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     lines = [
         _lay_out_columns(
             starts,
-            [(run.view_spec.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.columns)],
+            [(run.view_spec.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.column)],
         )
     ]
     if entries_per_cell > 1:

@@ -34,7 +34,7 @@ STYLE_PRIORITY = ("bad", "warn", "good", "")
 def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the title line and the tiles, aligned across `all_runs`."""
     row_names = list(dict.fromkeys(name for each_run in all_runs for name in each_run.rows))
-    count = len(run.view_spec.columns)
+    count = len(run.view_spec.column)
     grid_height = height - 1
     # Narrow the gap if that gives every row its own position.
     gap = next(
@@ -72,7 +72,7 @@ def _render_titles(
     run: RunView, row_names: Sequence[str], ui: UiState, rows_per_glyph: int, tile_width: int
 ) -> list[list[Span]]:
     """Render the tile titles. If a glyph covers several rows, add "worst of 4", or "1:4" if that does not fit."""
-    titles = [_render_title(run, row_names, column_index, ui) for column_index in range(len(run.view_spec.columns))]
+    titles = [_render_title(run, row_names, column_index, ui) for column_index in range(len(run.view_spec.column))]
     # Omit a count that would be truncated.
     titles = [title if width_of(title) <= tile_width else title[:-1] for title in titles]
     if rows_per_glyph == 1:
@@ -88,7 +88,7 @@ def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui:
 
     Only the values of one style are counted: the first style in `STYLE_PRIORITY` that occurs in the column.
     """
-    column = run.view_spec.columns[column_index]
+    column = run.view_spec.column[column_index]
     process = run.processes.get(column.title)
     glyphs = [
         cell_mark(run, name, column_index) for name in row_names if _table_value(run, name, column_index) is not None

@@ -37,7 +37,7 @@ def cell_mark_ignoring_row(run: RunView, row_name: str, column_index: int) -> Sp
 
 def counter_mark(run: RunView, counter_index: int) -> Span:
     """Return the mark of a counter, which is a single value for the whole run."""
-    counter = run.view_spec.counters[counter_index]
+    counter = run.view_spec.counter[counter_index]
     rating = rate_value(counter, run.counters[counter_index].rated_value)
     if rating is Rating.BAD and not run.is_over and _has_required_minimum(counter):
         rating = Rating.NEUTRAL  # the counter may still reach its minimum
@@ -46,7 +46,7 @@ def counter_mark(run: RunView, counter_index: int) -> Span:
 
 def _has_required_minimum(counter: Column) -> bool:
     """Return whether a counter is a count or sum with a condition such as `bad = "< 10"`."""
-    return parse_show(counter)[0] in ("count", "sum") and not counter.stages and counter.bad.startswith("<")
+    return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
 def _choose_mark(run: RunView, cell: CellRef, rating: Rating) -> Span:
@@ -70,6 +70,6 @@ def _is_caused_by_fault(run: RunView, bad_cell: CellRef) -> bool:
 
 def format_with_gauge(column: Column, value: object) -> str:
     """Format a value. If the column sets `gauge`, add a bar that shows the value as a share of that maximum."""
-    if not column.gauge_max or not isinstance(value, int | float):
+    if not column.gauge or not isinstance(value, int | float):
         return format_cell(value)
-    return f"{format_cell(value).rjust(len(f'{column.gauge_max:g}'))} {draw_bar(value / column.gauge_max, GAUGE_WIDTH)}"
+    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {draw_bar(value / column.gauge, GAUGE_WIDTH)}"

@@ -134,9 +134,7 @@ def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) ->
 def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.description is not None
-    bare = replace(
-        run, description=replace(run.description, view_spec=replace(run.view_spec, counters=())), counters=()
-    )
+    bare = replace(run, description=replace(run.description, view_spec=replace(run.view_spec, counter=())), counters=())
     found = measure_impact(bare)
     assert found is not None
     assert found.caption == "of 10 orders affected"
@@ -145,7 +143,7 @@ def test_impact_without_a_counter_counts_affected_rows() -> None:
 
 def test_every_bad_condition_has_a_description() -> None:
     told = {
-        describe_allowed_values(counter.bad) for card in load_specs() for counter in card.view.counters if counter.bad
+        describe_allowed_values(counter.bad) for card in load_specs() for counter in card.view.counter if counter.bad
     }
     assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
 

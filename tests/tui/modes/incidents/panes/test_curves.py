@@ -17,9 +17,9 @@ from tui.state import UiState
 SECOND = 1_000_000_000
 VIEW = View(
     title="user",
-    row_field="user",
-    columns=(Column(title="bucket", source="trace/gateway:level", show="tokens", gauge_max=6_000),),
-    curves=(Curve(title="tokens:", source="trace/gateway:level", show="tokens", y_max=6_000, bad="> 200"),),
+    rows="user",
+    column=(Column(title="bucket", of="trace/gateway:level", show="tokens", gauge=6_000),),
+    curve=(Curve(title="tokens:", of="trace/gateway:level", show="tokens", full=6_000, bad="> 200"),),
 )
 
 
@@ -76,7 +76,7 @@ def test_sawtooth_is_visible_and_both_sides_share_a_scale() -> None:
 
 
 def test_negative_values_hang_from_the_zero_line() -> None:
-    shop = replace(VIEW, curves=(replace(VIEW.curves[0], title="stock:", y_max=20, y_below_zero=10, bad="< 0"),))
+    shop = replace(VIEW, curve=(replace(VIEW.curve[0], title="stock:", full=20, depth=10, bad="< 0"),))
     sold = run({1: 20, 6: 10, 11: 0, 16: -10}, 21, view=shop)
     assert drawn("broken", sold, sold)[3:] == [
         " stock: peak 20, last -10 ✖ in 20.0 s",
@@ -115,8 +115,8 @@ def test_chart_adapts_to_the_available_space(width: int, height: int) -> None:
 
 def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("scenarios.watch.curves.SAMPLES_MAX", 3)
-    counted = Curve(title="arrived:", source="ledger/payd:served", show="count", y_max=10)
-    opened = replace(RISES.description, view_spec=View(curves=(counted,)), initial_row_ids=())  # type: ignore[arg-type]
+    counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
+    opened = replace(RISES.description, view_spec=View(curve=(counted,)), initial_row_ids=())  # type: ignore[arg-type]
     lines = [{"mono_ns": (1 + number) * SECOND, "kind": "served"} for number in range(10)]
     running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
     news = [

@@ -451,10 +451,10 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
     run = view.runs["broken"]
     assert run.description is not None
     here, there = (
-        Column(title="here", source="history:ok", show="value"),
-        Column(title="there", source="history:ok", show="value", same_as="here"),
+        Column(title="here", of="history:ok", show="value"),
+        Column(title="there", of="history:ok", show="value", same_as="here"),
     )
-    declared = View(title="keys", row_field="key", columns=(here, there))
+    declared = View(title="keys", rows="key", column=(here, there))
     rows = {
         "alike": {0: Cell(["db1", "db2"], 1), 1: Cell(["db1", "db2"], 1)},
         "apart": {0: Cell("v1", 1), 1: Cell("v2", 1)},

@@ -18,7 +18,7 @@ OVER = incidents_at()
 COLUMNS = tuple(
     Column(
         title=f"{title} in all",
-        source="ledger:x",
+        of="ledger:x",
         bad="> 1" if title == "paid" else "",
         good="> 0" if title == "sold" else "",
     )
@@ -35,7 +35,7 @@ def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
         cells = {f"u{row}": {i: Cell(1, i) for i in range(5) if i < 4 or row in sold[side]} for row in range(rows)}
         runs[side] = replace(
             run,
-            description=replace(run.description, view_spec=View(title="units", row_field="unit", columns=COLUMNS)),
+            description=replace(run.description, view_spec=View(title="units", rows="unit", column=COLUMNS)),
             rows=cells,
             counters=(),
         )
@@ -120,7 +120,7 @@ def test_good_rows_stay_visible_after_the_run() -> None:
 def test_counters_that_exactly_fit_are_not_truncated() -> None:
     view = pair(3, {side: {0, 1, 2} for side in VARIANTS})
     counters = tuple(
-        Column(title=title, source="ledger:x", bad="> 20")
+        Column(title=title, of="ledger:x", bad="> 20")
         for title in ("newest version", "started", "started with version 1")
     )
     for side in VARIANTS:
@@ -128,7 +128,7 @@ def test_counters_that_exactly_fit_are_not_truncated() -> None:
         assert run.description is not None
         counted = replace(
             run,
-            description=replace(run.description, view_spec=replace(run.view_spec, counters=counters)),
+            description=replace(run.description, view_spec=replace(run.view_spec, counter=counters)),
             counters=(Cell(2, 0), Cell(9, 0), Cell(22, 0)),
         )
         view = replace(view, runs={**view.runs, side: replace(counted, bad_in_both=frozenset())})

@@ -14,7 +14,7 @@ from tui.state import UiState
 
 def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
     """Extract one tile's title and lines."""
-    count = len(run.view_spec.columns)
+    count = len(run.view_spec.column)
     cells = (width - 1 - tiles.TILE_GAP * (count - 1)) // count
     begin = 1 + number * (cells + tiles.TILE_GAP)
     return [

@@ -16,10 +16,10 @@ def _with(run: RunView, *cells: int, **more: object) -> RunView:
     """Build a run with one row that was published too often and dropped."""
     assert run.description is not None
     columns = (
-        Column(title="published", source="ledger:published", bad="> 1"),
-        Column(title="dropped", source="ledger:dropped", good="> 0"),
+        Column(title="published", of="ledger:published", bad="> 1"),
+        Column(title="dropped", of="ledger:dropped", good="> 0"),
     )
-    view = View(title="events", columns=columns, counters=columns[:1])
+    view = View(title="events", column=columns, counter=columns[:1])
     rows = {"event": {i: Cell(value, 0) for i, value in enumerate(cells)}}
     return replace(run, description=replace(run.description, view_spec=view), rows=rows, counters=(Cell(2, 0),), **more)
 
@@ -42,9 +42,9 @@ def test_passing_run_has_no_red_values() -> None:
 
 
 def test_low_count_is_not_bad_during_the_run() -> None:
-    charged = Column(title="charges", source="ledger:charged", bad="< 45")
+    charged = Column(title="charges", of="ledger:charged", bad="< 45")
     over = _with(BROKEN, 2)
     assert over.description is not None
-    over = replace(over, description=replace(over.description, view_spec=View(title="users", counters=(charged,))))
+    over = replace(over, description=replace(over.description, view_spec=View(title="users", counter=(charged,))))
     assert counter_mark(over, 0) == ("✖", "bad")
     assert counter_mark(replace(over, outcome=None), 0) == ("", "")
