@@ -97,6 +97,7 @@ class Result(msgspec.Struct, frozen=True):
         metrics: Counts and durations, such as `propagation_p99_ms`.
         consistency: The consistency models that were checked, for transactions.
         permitted: The names of anomalies that were found but that these models permit.
+        warnings: Irregularities that show no lost or wrong data. They affect the verdict only under `--strict`.
     """
 
     verdict: Verdict
@@ -105,6 +106,7 @@ class Result(msgspec.Struct, frozen=True):
     metrics: dict[str, int | float] = {}
     consistency: tuple[str, ...] = ()
     permitted: tuple[str, ...] = ()
+    warnings: tuple[Anomaly, ...] = ()
 
 
 _VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ)
