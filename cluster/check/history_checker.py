@@ -9,7 +9,7 @@ obvious violation on another key.
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Sequence
 
 import msgspec
@@ -20,11 +20,13 @@ from cluster.check.key_search import KeyResult
 from cluster.check.mixed_spellings import reject_mixed_spellings
 from cluster.check.models import Value, normalize_values
 from cluster.check.operations import Operation, Operations, Position
+from cluster.check.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 LINEARIZABLE = "linearizable"
 NOT_LINEARIZABLE = "not-linearizable"
+INVALID = "invalid"  # the verdict of a strict check that found no violation, but has warnings
 SLICE_STEPS = 500  # the steps that one key gets before the next key is advanced
 # The default limit on the steps of all depth-first searches together. It bounds time and memory: a step takes about 20
 # microseconds, and at most 300 bytes.
@@ -56,11 +58,13 @@ class HistoryResult(msgspec.Struct, frozen=True):
     """The result of checking a history.
 
     Attributes:
-        verdict: "linearizable", "not-linearizable" or "unknown".
+        verdict: "linearizable", "not-linearizable", "unknown" or, for a strict check, "invalid".
         findings: At most one per key, earliest first.
         undecided: The reason for each key whose result is unknown.
         first_values: The keys that are linearizable only if they already had a value when the history
             began, each with the values that would fit.
+        unexplained_refusals: A warning; see `cluster.check.refusals`. Keys with a violation are left out.
+        never_succeeded: A warning: the operation types that never succeeded, each with its number of completions.
     """
 
     verdict: str
@@ -68,10 +72,16 @@ class HistoryResult(msgspec.Struct, frozen=True):
     undecided: dict[str, str]
     steps: int
     first_values: dict[str, tuple[Value, ...]] = {}
+    unexplained_refusals: tuple[UnexplainedRefusal, ...] = ()
+    never_succeeded: dict[str, int] = {}
 
 
 def check_history(
-    operations: Operations, steps_max: int = STEPS_MAX, initial: Value = None, on_progress: Progress | None = None
+    operations: Operations,
+    steps_max: int = STEPS_MAX,
+    initial: Value = None,
+    on_progress: Progress | None = None,
+    strict: bool = False,
 ) -> HistoryResult:
     """Check every key of a history for linearizability.
 
@@ -80,6 +90,7 @@ def check_history(
             added. Keys that are undecided at the limit are reported as unknown.
         initial: The initial value of every key as text in EDN (Jepsen's data format). None means that the keys start
             absent. With `UNSTATED`, the possible initial values are inferred from the history.
+        strict: Whether a warning makes the verdict "invalid".
 
     Raises:
         Malformed: A value has the wrong type for its operation, or the history spells one key or value in two ways,
@@ -94,9 +105,12 @@ def check_history(
     violations: list[KeyViolation] = []
     undecided: dict[str, str] = {}
     required_initial_values: dict[str, tuple[Value, ...]] = {}
+    refusals: list[UnexplainedRefusal] = []
     for checker in checkers:
         result = checker.result
         assert result is not None
+        if result.verdict != VIOLATED:
+            refusals += find_unexplained_refusals(checker.operations)
         if result.verdict == VIOLATED and checker.inference_error:
             undecided[checker.key] = checker.inference_error  # an untried initial value may explain the history
         elif result.verdict == VIOLATED:
@@ -110,14 +124,35 @@ def check_history(
         key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
         for key, values in required_initial_values.items()
     }
+    refusals.sort(key=lambda refusal: refusal.cas.completed_at)
+    never_succeeded = _count_never_succeeded(operations) if operations.completed else {}
     if violations:
         verdict = NOT_LINEARIZABLE
+    elif strict and (refusals or never_succeeded):
+        verdict = INVALID
     elif undecided or not operations.completed:
         verdict = UNKNOWN
     else:
         verdict = LINEARIZABLE
     steps = sum(checker.steps for checker in checkers)
-    return HistoryResult(verdict, tuple(violations), undecided, steps, required_initial_values)
+    return HistoryResult(
+        verdict, tuple(violations), undecided, steps, required_initial_values, tuple(refusals), never_succeeded
+    )
+
+
+def _count_never_succeeded(operations: Operations) -> dict[str, int]:
+    """Count the completions of each operation type that has no success.
+
+    Jepsen's `stats` checker reports such a test as unknown. Here it is only a warning, because the history is still
+    linearizable, and Knossos and Porcupine report it as such.
+    """
+    keys = operations.by_key.values()
+    unsuccessful = Counter(o.name for key in keys for o in key if o.outcome in ("fail", "info"))
+    return {
+        name: count
+        for name, count in unsuccessful.items()
+        if not any(o.name == name and o.outcome == "ok" for key in keys for o in key)
+    }
 
 
 def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: Value) -> KeyChecker:

@@ -14,6 +14,7 @@ Invariant: a process has at most one pending operation, and every completion has
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from copy import copy
 from functools import lru_cache
@@ -26,6 +27,7 @@ from cluster.check.formats.edn import edn_text
 from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, extract_name
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
+from cluster.telemetry.history_line import NOT_SWAPPED
 
 Position = int  # an entry's index in the sorted history, starting at 1
 NEVER = 1 << 62  # a position after every entry
@@ -41,6 +43,8 @@ KV_FUNCTIONS = {
 }
 _TRANSACTION_STEPS = ("r", "w", "append")  # the operations within a transaction
 MODELS = {"register": REGISTER_FUNCTIONS, "cas-register": REGISTER_FUNCTIONS, "kv": KV_FUNCTIONS}
+# The error codes of a compare-and-set that found another value or none: ours, and Maelstrom's `[:code "text"]`.
+_REFUSAL_CODE = re.compile(rf'[\[:"]*(?:{NOT_SWAPPED}|precondition-failed|key-does-not-exist)(?![\w-])')
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
@@ -57,6 +61,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         outcome: "ok", "fail" or "info"; "" while pending.
         value: The value written, appended or read.
         expect: The expected value of a compare-and-set.
+        is_refused: Whether this is a compare-and-set that failed because it did not find the expected value.
     """
 
     number: int
@@ -74,6 +79,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     outcome: str = ""
     value: str | None = None
     expect: str | None = None
+    is_refused: bool = False
 
     @property
     def affects_linearizability(self) -> bool:
@@ -88,6 +94,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         pending.completed_at = NEVER
         pending.effective_by = NEVER
         pending.outcome = ""
+        pending.is_refused = False
         return pending
 
     def __repr__(self) -> str:
@@ -306,6 +313,8 @@ class _OperationBuilder:
         if entry.kind == "ok":
             self.ok_count += 1
             self._record_result(operation, entry)
+        elif entry.error and entry.kind == "fail" and operation.f == "cas":
+            operation.is_refused = _REFUSAL_CODE.match(entry.error) is not None
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
         """Check the value of an `ok` completion, and store it in `operation` if that is a read."""

@@ -14,6 +14,7 @@ from cluster.check.history_checker import HistoryResult
 from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operations
 from cluster.check.reasons import Reason, ReasonKind
+from cluster.check.refusals import UnexplainedRefusal
 from cluster.check.reporting.witness_diagram import (
     DEFAULT_WIDTH,
     describe_operation,
@@ -75,7 +76,7 @@ def format_details(
     width: int = DEFAULT_WIDTH,
     has_several_histories: bool = False,
 ) -> list[str]:
-    """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
+    """Format the rest of the report: a diagram of the first violation, undecided keys, warnings and skipped records.
 
     `has_several_histories` is set if other histories are checked in the same invocation.
     """
@@ -92,6 +93,8 @@ def format_details(
         more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
     lines += _format_undecided_keys(operations, result, width)
+    for warning in _build_warnings(result):
+        lines += wrap_to_width(f"warning: {warning['name']}: {warning['summary']}", width)
     return lines + format_skipped(operations.passed_over, width)
 
 
@@ -222,6 +225,43 @@ def _format_initial_values(values_by_key: dict[str, tuple[Value, ...]], key_coun
     return [*lines, *wrap_to_width(advice, width)]
 
 
+# ---- warnings -------------------------------------------------------------------------------------------------------
+
+
+def _build_warnings(result: HistoryResult) -> list[dict[str, Any]]:
+    """Build the JSON warnings. Their fields mean the same as in the warnings of the other workloads."""
+    warnings: list[dict[str, Any]] = [
+        {
+            "name": "never-succeeded",
+            "count": count,
+            "summary": f"no {name} succeeded in {format_count(count, 'attempt')}",
+            "details": {"f": name},
+        }
+        for name, count in result.never_succeeded.items()
+    ]
+    if refusals := result.unexplained_refusals:
+        cas, evidence = refusals[0]
+        others = f" (and {format_count(len(refusals) - 1, 'more refusal')})" if len(refusals) > 1 else ""
+        warnings.append(
+            {
+                "name": "unexplained-refusal",
+                "count": len(refusals),
+                "summary": _describe_refusal(refusals[0]) + others,
+                "details": {"key": cas.key, "expect": cas.expect, "line": cas.line, "evidence_line": evidence.line},
+            }
+        )
+    return warnings
+
+
+def _describe_refusal(refusal: UnexplainedRefusal) -> str:
+    cas, evidence = refusal
+    subject = f"key {cas.key}" if cas.key else "the register"
+    return (
+        f"the cas by process {cas.process} (line {cas.line}) was refused, although {subject} had held the expected "
+        f"value {format_value(cas.expect)} since the {evidence.name} on line {evidence.line}"
+    )
+
+
 # ---- JSON -----------------------------------------------------------------------------------------------------------
 
 
@@ -245,6 +285,7 @@ def build_json_report(
         "first_values": result.first_values,
         "passed_over": operations.passed_over,
         "witness": _witness_document(witnesses[0]) if witnesses else None,
+        "warnings": _build_warnings(result),
     }
 
 

@@ -54,6 +54,42 @@ def test_linearizable(tmp_path: Path, capsys: pytest.CaptureFixture[str], seen: 
     assert "LINEARIZABLE  (9 operations on 1 key, model register" in capsys.readouterr().out
 
 
+REFUSED = """\
+{:process 0, :type :invoke, :f :write, :value [7 1]}
+{:process 0, :type :ok, :f :write, :value [7 1]}
+{:process 1, :type :invoke, :f :cas, :value [7 [1 2]]}
+{:process 1, :type :fail, :f :cas, :value [7 [1 2]], :error ERROR}
+"""
+
+
+@pytest.mark.parametrize(
+    ("error", "is_refusal"),
+    [
+        ('[:precondition-failed "expected 1"]', True),
+        ("[:key-does-not-exist nil]", True),
+        (":precondition-failed", True),
+        ('"not swapped"', True),
+        ('[:temporarily-unavailable "precondition-failed"]', False),
+        ("nil", False),
+    ],
+)
+def test_warnings_leave_the_history_linearizable(tmp_path, capsys, error, is_refusal):
+    assert check(tmp_path, REFUSED.replace("ERROR", error), "--json") == 0
+    report = json.loads(capsys.readouterr().out)
+    assert report["verdict"] == "linearizable"
+    expected = {"never-succeeded": {"f": "cas"}}
+    if is_refusal:
+        expected["unexplained-refusal"] = {"key": "7", "expect": "1", "line": 3, "evidence_line": 1}
+    assert {warning["name"]: warning["details"] for warning in report["warnings"]} == expected
+
+
+def test_warnings_are_printed(tmp_path, capsys):
+    assert check(tmp_path, REFUSED.replace("ERROR", ":precondition-failed")) == 0
+    out = " ".join(capsys.readouterr().out.split())
+    assert "warning: never-succeeded: no cas succeeded in 1 attempt" in out
+    assert "(line 3) was refused, although key 7 had held the expected value 1 since the write on line 1" in out
+
+
 def test_violation_is_reported_with_a_diagram(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, BAD) == 1
     out = capsys.readouterr().out
