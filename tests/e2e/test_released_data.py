@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cli_process import faultline
-from tests.released.samples import SECOND, copied, unpacked
+from tests.e2e.test_real_server_files import needs_etcd, needs_redis
+from tests.released.samples import SECOND, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -47,16 +48,75 @@ def test_released_lab_script_runs(runtime):
     assert report["linearizable"] is True
 
 
+@pytest.mark.exhaustive
+def test_released_tuning_script_runs(runtime):
+    script = copied(THIRD / "tune-script.txt", runtime)
+    done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "3s", "--script", script, "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert [line["outcome"] for line in report["script"]] == ["done"] * 3
+    assert [period["cause"] for period in report["tunings"]] == ["start", "tune", "undo"]
+    assert report["linearizable"] is True
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("name", "servers"),
+    [pytest.param("etcd.toml", 3, marks=needs_etcd), pytest.param("redis.toml", 5, marks=needs_redis)],
+)
+def test_released_server_file_passes(name, servers, runtime):
+    arguments = (copied(THIRD / name, runtime), "--headless", "--for", "5s", "--json")
+    done = faultline(runtime, "own", *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 0, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert (len(report["servers"]), report["verdict"]) == (servers, "pass")
+
+
+def test_released_pack_is_valid_and_its_runs_are_verified(runtime):
+    pack = str(unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack")
+    unpacked("runs-1-pack.tar.gz", runtime, THIRD)
+    assert faultline(runtime, "validate", pack).returncode == 0
+    for name, expected in (("run-broken", (1, "FAIL", 8)), ("run-fixed", (0, "PASS", 0))):
+        done = faultline(runtime, "verify", str(runtime / name), "--incident", pack, "--json")
+        report = json.loads(done.stdout)
+        assert (done.returncode, report["verdict"], report["violations"]["count"]) == expected
+
+
+def test_released_settings_locate_released_pack(runtime):
+    settings = runtime / "config" / "faultline"
+    unpacked("incident-pack.tar.gz", settings / "packs", THIRD)
+    copied(THIRD / "config.toml", settings)
+    done = faultline(runtime, "incidents", "--json", XDG_CONFIG_HOME=str(settings.parent))
+    assert "incident-pack" in [incident["slug"] for incident in json.loads(done.stdout)], done.stderr
+
+
+@pytest.mark.exhaustive
+def test_released_pack_fails_when_broken_and_passes_when_fixed(runtime):
+    pack = unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack"
+    done = faultline(runtime, "pair", str(pack), "--json", XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 0, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert (report["broken"]["verdict"], report["canonical"]["verdict"]) == ("FAIL", "PASS")
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_released_drill_script_gets_full_score(runtime):
-    script = copied(SECOND / "drill-script.txt", runtime)
+@pytest.mark.parametrize(
+    ("release", "expected_verbs"),
+    [
+        (SECOND, "take pin diagnose note set over"),
+        (THIRD, "take severity update pin pin diagnose detail set note over"),
+    ],
+    ids=[SECOND.name, THIRD.name],
+)
+def test_released_drill_script_gets_full_score(release, expected_verbs, runtime):
+    script = copied(release / "drill-script.txt", runtime)
     arguments = ("stale-lock-holder", "--seed", "7", "--level", "3", "--script", script, "--json")
     done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stderr
     drill = json.loads(done.stdout)
     verbs = [action["deed"]["verb"] for action in drill["log"]["deeds"]]
-    assert verbs == ["take", "pin", "diagnose", "note", "set", "over"]
+    assert verbs == expected_verbs.split()
     assert drill["score"]["recovered"] is True
     assert drill["score"]["total"] == 100
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 FIRST = Path(__file__).with_name("dcd1897")
 SECOND = Path(__file__).with_name("39103c26")
-RELEASES = (FIRST, SECOND)
+THIRD = Path(__file__).with_name("8989f0a1")
+RELEASES = (FIRST, SECOND, THIRD)
 
 
 def copied(sample, folder):

@@ -1,5 +1,6 @@
 """Files written by released versions open in this one and give the results that they gave then."""
 
+import csv
 import json
 import shutil
 from pathlib import Path
@@ -9,7 +10,7 @@ import pytest
 from cluster.commands import model, parse_script
 from scenarios.drill import effects
 from scenarios.verdict.verdicts import last_runs
-from tests.released.samples import FIRST, SECOND, copied, unpacked
+from tests.released.samples import FIRST, SECOND, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.replay import open_playback
 from tui.cli.user_paths import drills_home
@@ -40,6 +41,9 @@ def run_json(capsys):
         (SECOND / "recording-1.flt", 56, 15),
         (SECOND / "recording-1-messages.flt", 16, 7),
         (SECOND / "history.jsonl", 56, 15),
+        (THIRD / "recording-1-tune.flt", 36, 14),
+        (THIRD / "recording-1-tune-messages.flt", 12, 6),
+        (THIRD / "recording-1-servers.flt", 34, 6),
     ],
     ids=sample_id,
 )
@@ -51,6 +55,14 @@ def test_history_is_linearizable(sample, operations, keys, tmp_path, run_json):
 @pytest.mark.parametrize("name", ["history.edn", "history.log"])
 def test_jepsen_history_is_not_linearizable(name, tmp_path, run_json):
     assert run_json("check", copied(FIRST / name, tmp_path), exit_code=1)["verdict"] == "not-linearizable"
+
+
+@pytest.mark.parametrize("name", ["recording-1-own.flt", "history-own.jsonl"])
+def test_broadcast_history_has_lost_elements(name, tmp_path, run_json):
+    report = run_json("check", copied(THIRD / name, tmp_path), exit_code=1)
+    assert (report["verdict"], report["ops"]) == ("invalid", 140)
+    (anomaly,) = report["anomalies"]
+    assert (anomaly["name"], anomaly["details"]["elements"]) == ("lost", [3, 4, 5, 6, 7, 8])
 
 
 @pytest.mark.parametrize(
@@ -87,6 +99,53 @@ def test_recording_has_chapters(sample, starts_s, leaderless_ms, tmp_path, run_j
     assert str(leaderless_ms) in election
 
 
+@pytest.mark.parametrize(
+    ("name", "events", "tuning_changes"),
+    [
+        ("recording-1-tune.flt", 326, 2),
+        ("recording-1-tune-messages.flt", 139, 1),
+        ("recording-1-own.flt", 415, 0),
+        ("recording-1-servers.flt", 133, 0),
+    ],
+)
+def test_every_kind_of_recording_is_exported_whole(name, events, tuning_changes, tmp_path, capsys):
+    assert run(["export", copied(THIRD / name, tmp_path)]) == 0
+    output = capsys.readouterr()
+    exported = [json.loads(line)["event"] for line in output.out.splitlines()]
+    assert (len(exported), exported.count("TuningChanged"), output.err) == (events, tuning_changes, "")
+
+
+def test_input_of_user_node_is_exported(tmp_path, capsys):
+    assert run(["export", copied(THIRD / "recording-1-own.flt", tmp_path), "--to", "stdin", "--node", "n0"]) == 0
+    assert [json.loads(line)["dest"] for line in capsys.readouterr().out.splitlines()] == ["n0"] * 63
+
+
+@pytest.mark.parametrize(
+    ("name", "count", "index", "text"),
+    [
+        ("recording-1-tune.flt", 2, 0, "threshold 12 (was 8), fanout 2 (was 3)"),
+        ("recording-1-servers.flt", 4, 1, "etcd2 is isolated"),
+    ],
+)
+def test_chapters_name_tuning_and_servers(name, count, index, text, tmp_path, capsys):
+    assert run(["replay", copied(THIRD / name, tmp_path), "--chapters"]) == 0
+    chapters = capsys.readouterr().out.splitlines()
+    assert len(chapters) == count
+    assert text in chapters[index]
+
+
+def test_debugger_steps_over_recorded_settings_change(tmp_path, run_json):
+    report = run_json("debug", copied(THIRD / "recording-1-tune-messages.flt", tmp_path), "--do", "to end")
+    assert report["answers"][0]["step"] == 329
+
+
+def test_debugger_finds_lost_message_of_user_node(tmp_path, run_json):
+    report = run_json("debug", copied(THIRD / "recording-1-own.flt", tmp_path), "--do", "to lost 3", exit_code=1)
+    (answer,) = report["answers"]
+    assert answer["step"] == 70
+    assert {"gossip", "m34", "n2", "n0"} <= set(answer["text"].split())
+
+
 def test_debugger_explains_recorded_election(tmp_path, run_json):
     report = run_json(
         "debug", copied(SECOND / "recording-1-messages.flt", tmp_path), "--do", "to end", "--do", "why role leader"
@@ -103,6 +162,8 @@ def test_debugger_explains_recorded_election(tmp_path, run_json):
         (SECOND / "repro-2.json", "leader completeness", 745),
         (SECOND / "repro-3.json", "", 0),
         (SECOND / "repro-3-violation.json", "reads are fresh", 1324),
+        (THIRD / "repro-4.json", "terms begin with leave", 226),
+        (THIRD / "repro-5.json", "terms begin with leave", 247),
     ],
     ids=sample_id,
 )
@@ -145,6 +206,25 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
     assert " ".join("✖" if count else "✓" for count in violations) in debrief
     assert run(["drills", "--postmortem", file]) == 0
     assert f"{sum(violations)} violations" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("name", "heading", "batches", "people"),
+    [
+        ("drill-2.json", "stale-lock-holder: 100 of 100", "✓ ✓ ? ? ✖ ✓ ✓", []),
+        ("drill-3.json", "incident-pack: 36 of 100", "✓ ✓ ? ✓ ✓ ✖ ✓ ✓", ["Blue", "Ann", "Bob", "Instructor"]),
+    ],
+)
+def test_saved_drill_is_scored_without_its_incident(name, heading, batches, people, tmp_path, capsys):
+    assert run(["drills", "--score", copied(THIRD / name, tmp_path)]) == 0
+    debrief = capsys.readouterr().out
+    assert [text for text in (heading, batches, *people) if text not in debrief] == []
+
+
+def test_saved_drill_is_exported_with_escaped_name(tmp_path, capsys):
+    assert run(["drills", "--csv", copied(THIRD / "drill-2.json", tmp_path)]) == 0
+    row = next(csv.DictReader(capsys.readouterr().out.splitlines()))
+    assert (row["name"], row["score"]) == ("'=Ann", "100")
 
 
 def test_measured_effects_are_read(tmp_path):
