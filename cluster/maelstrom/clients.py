@@ -70,6 +70,8 @@ class _Request:
     is_recorded: bool  # whether it appears in the history
     sent_us: Micros
     on_done: OnDone | None  # None after the timeout
+    request_id: int = 0  # the message IDs; 0 until there is such a message
+    response_id: int = 0
 
 
 class Clients:
@@ -144,6 +146,8 @@ class Clients:
         request = _Request(
             client, node or client.node, client.process, operation, is_final, is_recorded, self._clock.lab_us, on_done
         )
+        if operation.request is not None and node in self.ready:
+            request.request_id = self._network.next_id()
         self._record_history_line(request, "invoke", operation.value)
         if operation.request is None:
             self._complete(request, "ok", operation.value)
@@ -157,7 +161,7 @@ class Clients:
             self._pending[name] = request
             self.silent_since_us.setdefault(node, request.sent_us)
             line = build_line(name, node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
-            self._network.send(parse_line(self._network.next_id(), name, line))
+            self._network.send(parse_line(request.request_id, name, line))
 
     # ---- responses --------------------------------------------------------------------------------------------------
 
@@ -189,6 +193,7 @@ class Clients:
     def _handle_response(self, request: _Request, message: Message) -> None:
         operation = request.operation
         assert operation.request is not None, "only sent operations are pending"
+        request.response_id = message.id
         try:
             body = decode_response(message, operation.request["type"])
             if body["type"] == "error":
@@ -278,6 +283,7 @@ class Clients:
             error=error,
             is_json=not operation.key,
             is_final=request.is_final,
+            message_id=request.request_id if kind == "invoke" else request.response_id,
         )
         is_measured = kind == "ok" and operation.request is not None and not request.is_final
         self._outbox.record_history(line, self._clock.lab_us - request.sent_us if is_measured else None)

@@ -29,6 +29,8 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
         is_json: Whether `value` instead holds one element, a JSON text. This is true in every workload except the
             register workload (reads, writes and CAS).
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
+        message_id: For user-supplied nodes, the ID of the request on an "invoke" line, and of the response on any
+            other line. 0 if there was no such message.
     """
 
     process: int
@@ -41,3 +43,4 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     error: str = ""
     is_json: bool = False
     is_final: bool = False
+    message_id: int = 0

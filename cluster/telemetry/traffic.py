@@ -243,6 +243,22 @@ class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="int
     stopped_at: int = 0
 
 
+class CitedOperation(msgspec.Struct, frozen=True, array_like=True):
+    """The client operation that one row of a witness describes.
+
+    Attributes:
+        row: The index of that row in `RunChecked.witness`.
+        node: The node to which the client sent the operation.
+        request_id, response_id: The IDs of the operation's messages, or 0 if there was no such message.
+    """
+
+    row: int
+    client: str
+    node: NodeId
+    request_id: int = msgspec.field(name="request")
+    response_id: int = msgspec.field(name="response")
+
+
 class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     """Additional results of the final checks. The status of each check is in `ClusterView.checks`.
 
@@ -251,6 +267,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
         witness: If the workload's checker found a violation, the operations that prove it.
         notes: Advice and remarks for the report.
         metrics: Measurements by name, such as "latency_p99_ms". A name ends with its unit if it has one.
+        cited: The operations in `witness`, as data. Empty in a recording from an earlier release.
     """
 
     at_us: Micros
@@ -258,6 +275,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     witness: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     metrics: dict[str, float] = {}
+    cited: tuple[CitedOperation, ...] = ()
 
 
 TrafficEvent = (

@@ -64,7 +64,7 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         )
         document["runs"] = number + 1
         if not output.as_json and run.reporter.view.traffic.started_us:
-            print(("\n" if number else "") + format_own_report(document), flush=True)
+            print(("\n" if number else "") + format_own_report(document, spec.record), flush=True)
         _print_notices(run, verdict)
         if document["exit_code"] != GOOD:
             break

@@ -14,7 +14,9 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.view import ClusterView
+from cluster.text.escaping import quote_path
 from cluster.text.plaintext import mask_controls
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_report import Row, format_rows, script_rows
 from tui.cli.summary import format_fault, format_operations, other_command_row
 
@@ -23,11 +25,12 @@ _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 
 
-def format_own_report(report: dict[str, Any]) -> str:
+def format_own_report(report: dict[str, Any], recording: str = "") -> str:
+    """Format the report. `recording` is the path of the run's recording, or ""."""
     names = {server["node"]: server["name"] for server in report.get("servers", ())}
     nodes = f"{report['nodes']} {'server' if names else 'node'}{'s' * (report['nodes'] != 1)}"
     heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
-    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report)]
+    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording)]
     return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
 
 
@@ -39,13 +42,15 @@ def format_client_addresses(view: ClusterView) -> list[str]:
     ]
 
 
-def _build_rows(report: dict[str, Any]) -> list[Row]:
+def _build_rows(report: dict[str, Any], recording: str) -> list[Row]:
     ops = report["ops"]
     has_servers = "servers" in report
     started = "workload" if report["workload"] else "ready"
     manual = " (manual)" if report["interventions"] else ""
     # A violation is explained by the rows of its check or script line.
     cause = report["vacuous"] or report["reason"]
+    is_violated = any(check["state"] == "violated" for check in report["checks"].values())
+    can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
     reason = f": {cause}" if report["exit_code"] == ExitCode.UNKNOWN else ""
     return [
         (
@@ -67,8 +72,13 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
         *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
         *[("note", note) for note in report["notes"]],
         ("logs", report["log_dir"]),
+        *([("explain", _format_why_command(recording))] if can_explain else []),
         ("verdict", report["verdict"].upper() + manual + reason),
     ]
+
+
+def _format_why_command(recording: str) -> str:
+    return f"{with_launcher_name('faultline debug')} {quote_path(recording)} --do 'why violation'"
 
 
 def _election_rows(report: dict[str, Any]) -> list[Row]:

@@ -175,6 +175,7 @@ class UserNodeCheckers(Checkers):
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=self._build_notes(result),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
+                cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
             )
         )
 

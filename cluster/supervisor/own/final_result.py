@@ -5,16 +5,25 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.check.violation import CheckStatus
+from cluster.telemetry.traffic import CitedOperation
 
 
 class FinalResult(NamedTuple):
     """The outcome of a workload's final check.
 
     `witness` describes the operations that prove a violation. If the history gave the checker nothing to test, the
-    check is *vacuous*, and `vacuous_reason` says why. Otherwise `vacuous_reason` is empty.
+    check is *vacuous*, and `vacuous_reason` says why. Otherwise `vacuous_reason` is empty. `cited` links the
+    rows of `witness` to their messages.
     """
 
     status: CheckStatus
     witness: tuple[str, ...] = ()
     vacuous_reason: str = ""
     metrics: dict[str, float] | None = None
+    cited: tuple[CitedOperation, ...] = ()
+
+
+def format_message_ids(operation: CitedOperation) -> str:
+    """Return the text that follows the times in a witness row, such as `, m33 and m36`. It is "" without messages."""
+    names = [f"m{number}" for number in (operation.request_id, operation.response_id) if number]
+    return f", {' and '.join(names)}" if names else ""

@@ -7,7 +7,11 @@ key-value store) is checked while it runs, and all others at the end of the run.
 from __future__ import annotations
 
 import textwrap
+from array import array
+from collections.abc import Sequence
 from typing import Protocol
+
+from msgspec.structs import replace
 
 from cluster.check.formats.entry import Malformed
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
@@ -15,11 +19,12 @@ from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import check_workload
 from cluster.check.workloads.report import explain_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Verdict
-from cluster.supervisor.own.final_result import FinalResult
+from cluster.supervisor.own.final_result import FinalResult, format_message_ids
 from cluster.supervisor.own.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.traffic import CitedOperation
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
@@ -60,6 +65,7 @@ class BatchCheck:
         self._consistency = consistency
         self._history = History()
         self._value_bytes = 0
+        self._message_ids = array("q", (0,))  # by line of the history, from 1; line 0 stands for a missing completion
 
     @property
     def _is_full(self) -> bool:
@@ -71,10 +77,12 @@ class BatchCheck:
         self._value_bytes += len(line.value[0] or "")
         value = decode_json_value(line)
         time_ns = line.at_us * 1_000
+        client = f"c{line.process}"
+        self._message_ids.append(line.message_id)
         if line.kind == "invoke":
-            self._history.invoke(line.process, line.f, value, time_ns=time_ns, node=line.node, is_final=line.is_final)
+            self._history.invoke(client, line.f, value, time_ns=time_ns, node=line.node, is_final=line.is_final)
         else:
-            self._history.complete(line.process, _OUTCOMES[line.kind], value, time_ns=time_ns)
+            self._history.complete(client, _OUTCOMES[line.kind], value, time_ns=time_ns)
 
     def status(self) -> CheckStatus:
         if self._is_full:
@@ -93,32 +101,51 @@ class BatchCheck:
         summary = summarize_result(result)
         metrics = {name: float(value) for name, value in result.metrics.items()}
         if result.verdict is Verdict.INVALID:
-            witness = tuple(line for anomaly in result.anomalies for line in _explain_anomaly(anomaly))
-            # The first line repeats the summary.
-            return FinalResult(CheckStatus(VIOLATED, count, summary), witness[1:], metrics=metrics)
+            witness, cited = self._build_witness(result.anomalies)
+            return FinalResult(CheckStatus(VIOLATED, count, summary), witness, metrics=metrics, cited=cited)
         if result.verdict is Verdict.VALID:
             return FinalResult(CheckStatus(OK, count, ""), metrics=metrics)
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""
         return FinalResult(CheckStatus(UNKNOWN, count, summary), vacuous_reason=vacuous, metrics=metrics)
 
+    def _build_witness(self, anomalies: Sequence[Anomaly]) -> tuple[tuple[str, ...], tuple[CitedOperation, ...]]:
+        """Return the rows that explain the anomalies, and the operations that these rows describe."""
+        rows: list[str] = []
+        cited: list[CitedOperation] = []
+        for anomaly in anomalies:
+            lines, operations = self._explain_anomaly(anomaly)
+            # The first summary is left out, because the check's status repeats it.
+            rows += lines[:1] if rows else []
+            cited += [replace(each, row=len(rows) + each.row) for each in operations]
+            rows += [*lines[1:], *_list_lost_values(anomaly)]
+        return tuple(rows), tuple(cited)
 
-def _explain_anomaly(anomaly: Anomaly) -> list[str]:
-    """Return the lines that summarize an anomaly and show the operations that prove it.
+    def _explain_anomaly(self, anomaly: Anomaly) -> tuple[list[str], list[CitedOperation]]:
+        """Return an anomaly's summary and rows, and their operations. Row 0 is the first one after the summary."""
+        cited: list[CitedOperation] = []
 
-    For a "lost" anomaly, also list the lost values if they do not fit on one line.
-    """
-    lines = explain_anomaly(anomaly, _format_time_span)
+        def locate(operation: Operation) -> str:
+            request_id = self._message_ids[operation.line]
+            response_id = self._message_ids[operation.completion_line]
+            cited.append(CitedOperation(len(cited), operation.process, operation.node, request_id, response_id))
+            return _format_time_span(operation) + format_message_ids(cited[-1])
+
+        return explain_anomaly(anomaly, locate), cited
+
+
+def _list_lost_values(anomaly: Anomaly) -> list[str]:
+    """List the values of a "lost" anomaly, unless they fit on the line of its summary."""
     values = ", ".join(map(str, anomaly.details.get("elements", ())))
-    if anomaly.name == "lost" and len(values) > _LOST_LINE_CHARS_MAX:
-        lines += textwrap.wrap(
-            f"lost values: {values}",
-            _LOST_LINE_CHARS_MAX,
-            initial_indent="  ",
-            subsequent_indent="    ",
-            max_lines=_LOST_LINES_MAX,
-            placeholder=" …",
-        )
-    return lines
+    if anomaly.name != "lost" or len(values) <= _LOST_LINE_CHARS_MAX:
+        return []
+    return textwrap.wrap(
+        f"lost values: {values}",
+        _LOST_LINE_CHARS_MAX,
+        initial_indent="  ",
+        subsequent_indent="    ",
+        max_lines=_LOST_LINES_MAX,
+        placeholder=" …",
+    )
 
 
 def _format_time_span(operation: Operation) -> str:

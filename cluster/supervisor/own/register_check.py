@@ -14,8 +14,9 @@ from cluster.check.live_checker import VIOLATIONS_MAX, LiveChecker
 from cluster.check.operations import Operation, build_operations
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.check.witness import Witness, WitnessOperation, build_witness
-from cluster.supervisor.own.final_result import FinalResult
+from cluster.supervisor.own.final_result import FinalResult, format_message_ids
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.violations import ViolationDetail
 
 # Histories are kept for the most recently used keys: twice as many keys as are in use at a time, plus this margin.
@@ -104,7 +105,10 @@ class RegisterCheck:
             detail = ViolationDetail(
                 (culprit.node,), _unquote(finding.key) or "", _values_of(culprit), culprit.f, int(culprit.process)
             )
-            return FinalResult(self._build_violated_status(detail), _describe_witness(witness), vacuous)
+            # Row 0 is the witness's heading.
+            cited = tuple(_cite(row, entry.operation, lines) for row, entry in enumerate(witness.operations, 1))
+            rows = _describe_witness(witness, cited)
+            return FinalResult(self._build_violated_status(detail), rows, vacuous, cited=cited)
         covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.key_count < Bounds().keys_max
         if result.verdict == LINEARIZABLE and not checker.violations and covers_all_unknown:
             status = CheckStatus(OK, status.checked, "")
@@ -130,15 +134,22 @@ def _values_of(operation: Operation) -> tuple[str | None, ...]:
     return tuple(map(_unquote, values))
 
 
-def _describe_witness(witness: Witness) -> tuple[str, ...]:
+def _cite(row: int, operation: Operation, lines: list[HistoryLine]) -> CitedOperation:
+    """Find the messages of an operation that was built from `lines`."""
+    invocation = lines[operation.line - 1]
+    response_id = next((line.message_id for line in lines[operation.line :] if line.process == invocation.process), 0)
+    return CitedOperation(row, f"c{invocation.process}", invocation.node, invocation.message_id, response_id)
+
+
+def _describe_witness(witness: Witness, cited: tuple[CitedOperation, ...]) -> tuple[str, ...]:
     start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
     heading = (
         f"key {_unquote(witness.key)}, initial value: {start or 'none'}; {witness.omitted_count} operations omitted"
     )
-    return (heading, *map(_describe_entry, witness.operations))
+    return (heading, *map(_describe_entry, witness.operations, cited))
 
 
-def _describe_entry(entry: WitnessOperation) -> str:
+def _describe_entry(entry: WitnessOperation, cited: CitedOperation) -> str:
     operation = entry.operation
     is_open = entry.returned_at is None
     end = "…" if is_open else f"{(operation.completed_ns or 0) / 1e9:.4f}"
@@ -146,4 +157,5 @@ def _describe_entry(entry: WitnessOperation) -> str:
     remark = "  ← not linearizable" if entry.is_culprit else ""
     outcome = " (outcome unknown)" if is_open else " (failed)" * (operation.outcome == "fail")
     begin = f"{(operation.invoked_ns or 0) / 1e9:.4f}"
-    return f"{begin} to {end} s: c{operation.process} {action} on {operation.node}{outcome}{remark}"
+    span = f"{begin} to {end} s{format_message_ids(cited)}"
+    return f"{span}: {cited.client} {action} on {cited.node}{outcome}{remark}"
