@@ -21,6 +21,7 @@ from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_non_register
 from cluster.check.workloads.registry import WORKLOADS, check_workload
+from cluster.check.workloads.result import reject_warnings
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.history_input import (
     TEXT_SOURCE_NAME,
@@ -44,6 +45,7 @@ class CheckOptions(NamedTuple):
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         workload: The name of the workload, or "" to detect it.
         consistency: The consistency models that transactions must satisfy, such as "strict-serializable".
+        strict: Whether a warning makes an otherwise valid history invalid.
     """
 
     model: str = ""
@@ -52,6 +54,7 @@ class CheckOptions(NamedTuple):
     initial: Value = UNSTATED
     workload: str = ""
     consistency: tuple[str, ...] = ()
+    strict: bool = False
 
 
 class CheckObserver:
@@ -135,6 +138,8 @@ def _check_workload(
         observer.start_workload_check(len(operations))
         recorded_models = history.recorded_workload.consistency if history.recorded_workload else ()
         result = check_workload(workload, operations, options.consistency or recorded_models)
+    if options.strict:
+        result = reject_warnings(result)
     return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
 
 

@@ -34,7 +34,7 @@ FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "no
 READ_NAMES = ("read", "get")
 # A true value in one of these fields marks a read at the end of a test, and sets `HistoryEntry.is_final`. Only some
 # checkers (see `check.workloads`) use that flag, so these fields are still reported as unknown.
-FINAL_FIELDS = ("final", "final?")
+FINAL_FIELDS = ("final", "final?", "seek-to-beginning?")
 # The count of an unknown field `val` has the label "fields called val". Labels are keys in the JSON report, so the next
 # two strings must not change.
 UNKNOWN_FIELD_PREFIX = "fields called "

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from cluster.check.reporting.registers import format_count, format_elapsed, format_skipped
 from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
-from cluster.check.workloads.result import Result
+from cluster.check.workloads.result import Result, Verdict
 from cluster.text.wrapping import wrap_words
 
 
@@ -34,8 +34,13 @@ class WorkloadReport(NamedTuple):
         lines = []
         for anomaly in result.anomalies:
             lines += ["", *explain_anomaly(anomaly)]
-        if result.anomalies:
+        for warning in result.warnings:
+            summary, *witness = explain_anomaly(warning)
+            lines += ["", f"warning: {summary}", *witness]
+        if lines:
             lines.append("")
+        if result.verdict is Verdict.INVALID and not result.anomalies:
+            lines.append("--strict treats warnings as failures")
         if result.reason is not None:
             lines.append(summarize_result(result))
         if result.permitted:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import AnomalyLog, Result, build_result
+from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import identify
 
 
@@ -13,6 +13,7 @@ def check_echo(operations: Sequence[Operation]) -> Result:
     """Report a `wrong-echo` anomaly for each successful operation that did not return the payload that it sent.
 
     An operation's result may be the payload itself, or a Maelstrom response body such as `{"echo": payload}`.
+    Maelstrom also rejects a request that fails or times out. That shows no wrong data, so the verdict is unknown.
     """
     log = AnomalyLog()
     for operation in operations:
@@ -23,4 +24,5 @@ def check_echo(operations: Sequence[Operation]) -> Result:
             received = received["echo"]
         if identify(operation.value) not in (identify(received), identify(operation.result)):
             log.add("wrong-echo", operation, sent=operation.value, received=received)
-    return build_result(log.anomalies())
+    is_unanswered = any(operation.completion_line and operation.outcome != "ok" for operation in operations)
+    return build_result(log.anomalies(), Reason.UNANSWERED_ECHO if is_unanswered else None)

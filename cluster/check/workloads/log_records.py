@@ -39,8 +39,18 @@ def parse_send_results(send: Operation) -> list[LogRecord]:
     raise malformed_value(send.completion_line, "send result", send.result, expected)
 
 
+def is_unrecorded(poll: Operation) -> bool:
+    """Return whether a successful poll has its request in place of its result.
+
+    Maelstrom writes its final polls to `history.edn` like this. Only `history.txt` has their results.
+    """
+    return _is_step_list(poll.result, "poll", 1) and len(poll.result) > 0
+
+
 def parse_poll_results(poll: Operation) -> Iterator[LogRecord]:
     """Yield the records that a successful poll returned, in order."""
+    if is_unrecorded(poll):
+        return
     if not _is_step_list(poll.result, "poll", 2) or not all(_is_poll_result(batch) for _, batch in poll.result):
         expected = '[["poll", {key: [[offset, message], ...]}]]'
         raise malformed_value(poll.completion_line, "poll result", poll.result, expected)
@@ -60,6 +70,13 @@ def parse_offsets(value: Any, line: int) -> dict[str, int]:
     if not isinstance(value, dict) or not all(offset is None or type(offset) is int for offset in value.values()):
         raise malformed_value(line, "offsets", value, "{key: offset}")
     return {_key_name(key): offset for key, offset in value.items() if offset is not None}
+
+
+def parse_keys(operation: Operation) -> list[str]:
+    """Return the keys that an `assign` or a `list_committed_offsets` names."""
+    if operation.value is not None and not is_array(operation.value):
+        raise malformed_value(operation.line, f"{operation.f} request", operation.value, "a list of keys")
+    return [_key_name(key) for key in operation.value or ()]
 
 
 def _key_name(key: Any) -> str:

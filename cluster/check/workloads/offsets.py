@@ -7,10 +7,14 @@ offsets in between. The anomalies are:
 - `never-sent`: a poll returns a message before any client sent it.
 - `aborted-read`: a poll returns a message although every attempt to send it failed.
 - `lost-write`: no poll returns an acknowledged message, although one returns a higher offset.
+- `unseen`: no poll returns an acknowledged message, although the final polls ran.
+- `nonmonotonic-send`: a client's message has a lower offset than its previous message to that key.
 - `nonmonotonic-poll`: a client's poll starts at or before the last offset that the client has already polled.
 - `poll-skip`: a client's poll skips a known message after the last offset that the client has already polled.
 - `int-nonmonotonic-poll`, `int-poll-skip`: the same two anomalies, between the messages of a single poll.
-- `uncommitted-offset`: `list_committed_offsets` returns an offset that is higher than every committed one.
+
+The *final polls* end the history. They poll every key from its beginning, and are repeated until all acknowledged
+messages have been seen or a time limit passes.
 
 The history does not record where a poll starts. Clients are assumed to start at the beginning of a log, or to resume
 after messages that some client has polled.
@@ -18,13 +22,14 @@ after messages that some client has polled.
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Hashable, Iterable, Sequence
 
+from cluster.check.workloads.committed_offsets import check_committed_offsets
 from cluster.check.workloads.history import NEVER, Operation
 from cluster.check.workloads.log_records import (
     LogRecord,
-    parse_offsets,
+    is_unrecorded,
     parse_poll_results,
     parse_send_requests,
     parse_send_results,
@@ -35,6 +40,8 @@ from cluster.check.workloads.values import value_of
 # After these operations, a client's next poll may start at any offset, regardless of its earlier polls.
 _REPOSITIONING_FUNCTIONS = ("assign", "subscribe", "crash")
 LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING_FUNCTIONS, "commit_offsets", "list_committed_offsets")
+# Maelstrom polls about five times a second for up to 10 s. Final polls that end well before that limit have converged.
+_CONVERGED_WITHIN_NS = 9 * 10**9
 
 
 def check_logs(operations: Sequence[Operation]) -> Result:
@@ -45,6 +52,7 @@ class _LogChecker:
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
         self._log = AnomalyLog()
+        self._warnings = AnomalyLog()
         self._attempts: dict[tuple[str, Hashable], list[Operation]] = {}  # sends by key and message
         self._acknowledged: list[LogRecord] = []
         self._polls: dict[Operation, list[LogRecord]] = {}
@@ -69,22 +77,14 @@ class _LogChecker:
         self._index_offsets()
         self._check_origins()
         self._check_poll_order()
-        has_doubtful_loss = self._check_lost_writes()
-        _check_committed_offsets(self._operations, self._log)
-        metrics: dict[str, int | float] = {
-            "acknowledged": len(self._acknowledged),
-            "unpolled": sum(record[:3] not in self._polled for record in self._acknowledged),
-        }
-        doubt = Reason.INDEFINITE_POLL if has_doubtful_loss else self._find_vacuous_reason()
-        return build_result(self._log.anomalies(), doubt, metrics)
-
-    def _find_vacuous_reason(self) -> Reason | None:
+        self._check_send_order()
+        unpolled = [record for record in self._acknowledged if record[:3] not in self._polled]
+        doubt = self._check_unpolled(unpolled)
+        check_committed_offsets(self._operations, self._offsets, self._log, self._warnings)
         if not self._acknowledged and not self._polled:
-            return Reason.NO_WRITE
-        last_send = max((record.operation.invoked_at for record in self._acknowledged), default=0)
-        if not any(poll.invoked_at > last_send for poll in self._polls):
-            return Reason.NO_FINAL_READ
-        return None if self._polled else Reason.NO_READ
+            doubt = Reason.NO_WRITE
+        metrics: dict[str, int | float] = {"acknowledged": len(self._acknowledged), "unpolled": len(unpolled)}
+        return build_result(self._log.anomalies(), doubt, metrics, self._warnings.anomalies())
 
     def _index_offsets(self) -> None:
         """Collect the known offsets, and report conflicts between offsets and messages."""
@@ -114,6 +114,26 @@ class _LogChecker:
                 self._log.add("never-sent", poll, key=key, element=value_of(message))
             elif all(send.outcome == "fail" for send in sends):
                 self._log.add("aborted-read", sends[0], poll, key=key, element=value_of(message))
+
+    def _check_send_order(self) -> None:
+        acknowledged = {(record.operation, record.key, record.message): record for record in self._acknowledged}
+        polled = {(record.key, record.message): record for record in self._polled.values()}
+        last_sent: dict[tuple[str, str], LogRecord] = {}  # by process and key
+        for send in self._operations:
+            if send.f != "send" or send.outcome == "fail":
+                continue
+            for key, message in parse_send_requests(send):
+                record = acknowledged.get((send, key, message))
+                if record is None and len(self._attempts[key, message]) == 1:
+                    record = polled.get((key, message))  # a poll shows the offset of an indefinite send
+                if record is None:
+                    continue
+                previous = last_sent.get((send.process, key))
+                if previous is not None and record.offset < previous.offset:
+                    details = {"key": key, "previous": previous.offset, "offset": record.offset}
+                    self._log.add("nonmonotonic-send", previous.operation, send, record.operation, **details)
+                if send.outcome == "ok":
+                    last_sent[send.process, key] = record
 
     def _check_poll_order(self) -> None:
         positions: dict[str, dict[str, LogRecord]] = {}  # the last polled record, by process and key
@@ -147,29 +167,80 @@ class _LogChecker:
             details = {"key": key, "previous": previous.offset, "offset": record.offset, "skipped": expected}
             self._log.add(f"{prefix}poll-skip", source, *polls, **details)
 
-    def _check_lost_writes(self) -> bool:
-        """Report the acknowledged messages that are certainly lost.
+    def _check_unpolled(self, unpolled: Sequence[LogRecord]) -> Reason | None:
+        """Report the unpolled messages that are certainly lost. Return why the fate of the others is unknown."""
+        if not unpolled:
+            return None
+        final_polls = _select_final_polls(self._operations)
+        unrecorded = [poll for poll in final_polls if is_unrecorded(poll)]
+        remaining = self._check_lost_writes(unpolled)
+        if final_polls and not unrecorded:
+            for key, offset, message, send in remaining:
+                if send.completed_at < final_polls[-1].invoked_at:
+                    self._log.add("unseen", send, final_polls[-1], key=key, element=value_of(message), offset=offset)
+        highest = _find_highest_offsets(self._polled.values())
+        if any(record.key in highest and record.offset < highest[record.key].offset for record in remaining):
+            return Reason.UNRECORDED_POLLS if unrecorded else Reason.INDEFINITE_POLL
+        if unrecorded:
+            self._warnings.add("unrecorded-polls", unrecorded[-1], unpolled=len(unpolled))
+            return None if _ended_early(self._operations, unrecorded) else Reason.UNRECORDED_POLLS
+        last_send = max(record.operation.invoked_at for record in self._acknowledged)
+        if not any(poll.invoked_at > last_send for poll in self._polls):
+            return Reason.NO_FINAL_READ
+        return Reason.UNPOLLED_MESSAGES if self._polled else Reason.NO_READ
 
-        Return True if some other message is missing but not proven lost, because a poll with an unknown outcome may
-        have consumed it.
+    def _check_lost_writes(self, unpolled: Sequence[LogRecord]) -> list[LogRecord]:
+        """Report the unpolled messages that a client passed over, and return the others.
+
+        A higher offset proves nothing after a poll with an unknown result, which may have consumed the message.
         """
+        if any(map(is_unrecorded, self._polls)):
+            return list(unpolled)
         indefinite_polls = (one for one in self._operations if one.f == "poll" and one.outcome == "info")
         certain_until = min((poll.invoked_at for poll in indefinite_polls), default=NEVER)
-        highest = _find_highest_offsets(self._polled.values())
         highest_certain = _find_highest_offsets(
             record for record in self._polled.values() if record.operation.completed_at < certain_until
         )
-        has_doubt = False
-        for key, offset, message, send in self._acknowledged:
-            if (key, offset, message) in self._polled or key not in highest or highest[key].offset <= offset:
-                continue
+        remaining = []
+        for record in unpolled:
+            key, offset, message, send = record
             higher = self._skipped_by.get((key, offset)) or highest_certain.get(key)
             if higher is None or higher.offset <= offset:
-                has_doubt = True
+                remaining.append(record)
                 continue
             details = {"key": key, "element": value_of(message), "offset": offset, "polled": higher.offset}
             self._log.add("lost-write", send, higher.operation, **details)
-        return has_doubt
+        return remaining
+
+
+def _select_final_polls(operations: Sequence[Operation]) -> list[Operation]:
+    """Return the successful final polls: those that are marked as final, or whose process began a final `assign`.
+
+    Jepsen's text formats have no marks. There, an `assign` is final if it follows a `crash` after the last send.
+    """
+    last_send = max(operation.invoked_at for operation in operations if operation.f == "send")
+    crashes = (operation.invoked_at for operation in operations if operation.f == "crash")
+    final_crash = min((crash for crash in crashes if crash > last_send), default=NEVER)
+    is_marked = any(operation.is_final for operation in operations)
+    final_processes = set()
+    polls = []
+    for operation in operations:
+        if operation.outcome != "ok":
+            continue
+        if operation.f == "assign" and (operation.is_final if is_marked else operation.invoked_at > final_crash):
+            final_processes.add(operation.process)
+        elif operation.f == "poll" and (operation.is_final or operation.process in final_processes):
+            polls.append(operation)
+    return polls
+
+
+def _ended_early(operations: Sequence[Operation], final_polls: Sequence[Operation]) -> bool:
+    """Return whether the final polls all succeeded, and stopped before their time limit."""
+    first = final_polls[0]
+    ending = [operation for operation in operations if operation.invoked_at >= first.invoked_at]
+    if first.invoked_ns is None or any(operation.f == "poll" and operation.outcome != "ok" for operation in ending):
+        return False
+    return max(operation.completed_ns or 0 for operation in ending) - first.invoked_ns < _CONVERGED_WITHIN_NS
 
 
 def _find_highest_offsets(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
@@ -178,22 +249,3 @@ def _find_highest_offsets(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
         if record.key not in highest or record.offset > highest[record.key].offset:
             highest[record.key] = record
     return highest
-
-
-def _check_committed_offsets(operations: Sequence[Operation], log: AnomalyLog) -> None:
-    """Report the anomaly `uncommitted-offset`. Listing offset 0 for a log is always allowed, like omitting that log."""
-    rising: dict[str, list[tuple[int, Operation]]] = {}  # the commits that raised each key's highest offset
-    for operation in operations:
-        if operation.f == "commit_offsets" and operation.outcome != "fail":
-            for key, offset in parse_offsets(operation.value, operation.line).items():
-                commits = rising.setdefault(key, [])
-                if offset > (commits[-1][0] if commits else 0):
-                    commits.append((offset, operation))
-    for operation in operations:
-        if operation.f == "list_committed_offsets" and operation.outcome == "ok":
-            for key, offset in parse_offsets(operation.result, operation.completion_line).items():
-                commits = rising.get(key, [])
-                earlier = bisect_left(commits, operation.completed_at, key=lambda commit: commit[1].invoked_at)
-                highest, *witness = commits[earlier - 1] if earlier else (0,)
-                if offset > highest:
-                    log.add("uncommitted-offset", *witness, operation, key=key, offset=offset, highest=highest)

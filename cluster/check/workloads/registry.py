@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.counters import check_counter, check_grow_only_counter
 from cluster.check.workloads.echo import check_echo
@@ -62,7 +64,16 @@ def check_workload(name: str, operations: Sequence[Operation], consistency: Sequ
                 f"workload {name} does not support operation {operation.f[:40]!r} "
                 f"(supported: {', '.join(workload.functions)})",
             )
-    result = workload.check(operations, consistency)
-    if result.verdict is not Verdict.INVALID and not any(operation.outcome == "ok" for operation in operations):
-        return Result(Verdict.VACUOUS, reason=Reason.NO_SUCCESS, consistency=result.consistency)
-    return result
+    return _require_successes(workload.check(operations, consistency), operations)
+
+
+def _require_successes(result: Result, operations: Sequence[Operation]) -> Result:
+    """Make the verdict vacuous unless every operation type succeeded once, as Jepsen's `stats` checker requires."""
+    succeeded = {operation.f for operation in operations if operation.outcome == "ok"}
+    completed = {operation.f for operation in operations if operation.completion_line}
+    # Kafka's `crash` only replaces the client, and always ends as `info`.
+    result = replace(result, never_succeeded=tuple(sorted(completed - succeeded - {"crash"})))
+    if result.verdict is Verdict.INVALID or (succeeded and not result.never_succeeded):
+        return result
+    reason = Reason.TYPE_NEVER_SUCCEEDED if succeeded else Reason.NO_SUCCESS
+    return replace(result, verdict=Verdict.VACUOUS, reason=reason)

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result
+from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result, Verdict
 from cluster.check.workloads.values import format_value, is_array
 
 _DEPENDENCIES_SHOWN_MAX = 12
@@ -32,6 +32,11 @@ _ANOMALY_TEMPLATES = {
     "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
     "never-sent": "a poll returned {element}{on_key}, which no client had sent",
     "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
+    "unseen": "message {element} at offset {offset} of key {key} was acknowledged, but even the final polls lack it",
+    "nonmonotonic-send": "a client's message got offset {previous} of key {key}, and its next one got offset {offset}",
+    "missing-commit": "offset {offset} of key {key} was committed, but a later listing returned {listed}",
+    "unrecorded-polls": "this file lacks the results of the final polls, so {unpolled} messages were not checked; "
+    "Maelstrom's history.txt has the results",
     "nonmonotonic-poll": "a client polled offset {previous} of key {key}, and its next poll returned offset {offset}",
     "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
     "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
@@ -56,12 +61,18 @@ _CYCLE_SUMMARIES = {
 }
 _REASON_TEXTS = {
     Reason.NO_SUCCESS: "no operation succeeded",
+    Reason.TYPE_NEVER_SUCCEEDED: "no {types} operation succeeded",
     Reason.NO_WRITE: "no write succeeded",
     Reason.NO_READ: "no read returned any data",
     Reason.NO_FINAL_READ: "no successful final read followed the last write",
     Reason.FINAL_READ_FAILED: "a node's last final read failed, so the node may not have converged",
     Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
     "may have consumed it; end the history by polling every key from the beginning",
+    Reason.UNPOLLED_MESSAGES: "some acknowledged messages were never polled; "
+    "end the history with polls of every key that are marked `final`",
+    Reason.UNRECORDED_POLLS: "some acknowledged messages may be lost, but this file lacks the results of the final "
+    "polls; check Maelstrom's history.txt instead",
+    Reason.UNANSWERED_ECHO: "an echo request failed or timed out, and Maelstrom requires a response to each one",
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",
     Reason.TOO_MANY_SUMS: "the adds with unknown outcomes have too many possible sums; use smaller deltas",
     Reason.REPEATED_WRITES: "a value was written to the same key twice, so that key was not checked; use unique values",
@@ -93,7 +104,11 @@ def summarize_result(result: Result) -> str:
     """Describe a result in one line: its first anomaly, or the reason why there is no verdict."""
     if result.anomalies:
         return summarize_anomaly(result.anomalies[0])
-    return _REASON_TEXTS[result.reason] if result.reason else "no anomalies"
+    if result.reason:
+        return _REASON_TEXTS[result.reason].format(types=" or ".join(result.never_succeeded))
+    if result.verdict is Verdict.INVALID:
+        return f"--strict rejects the warning {summarize_anomaly(result.warnings[0])}"
+    return "no anomalies"
 
 
 def summarize_anomaly(anomaly: Anomaly) -> str:
@@ -183,6 +198,8 @@ def result_document(result: Result) -> dict[str, Any]:
         "reason": result.reason and result.reason.value,
         "consistency": list(result.consistency),
         "anomalies": [_anomaly_document(anomaly) for anomaly in result.anomalies],
+        "warnings": [_anomaly_document(warning) for warning in result.warnings],
+        "never_succeeded": list(result.never_succeeded),
         "permitted": list(result.permitted),
         "metrics": result.metrics,
     }

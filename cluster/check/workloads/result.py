@@ -25,11 +25,15 @@ class Reason(StrEnum):
     """The reason for an `unknown` or `vacuous` verdict."""
 
     NO_SUCCESS = "no-success"  # no operation succeeded
+    TYPE_NEVER_SUCCEEDED = "type-never-succeeded"  # no operation of the types in `Result.never_succeeded` succeeded
     NO_WRITE = "no-write"  # no write succeeded
     NO_READ = "no-read"  # no read returned any data
     NO_FINAL_READ = "no-final-read"  # no final read (of the converged state) succeeded after the last write
     FINAL_READ_FAILED = "final-read-failed"  # a node's last final read failed, so it may not have converged
     INDEFINITE_POLL = "indefinite-poll"  # a poll with an unknown outcome may have consumed a missing message
+    UNPOLLED_MESSAGES = "unpolled-messages"  # acknowledged messages were never polled, and there are no final polls
+    UNRECORDED_POLLS = "unrecorded-polls"  # the final polls did not converge, and the history lacks their results
+    UNANSWERED_ECHO = "unanswered-echo"  # an echo request failed or timed out
     TOO_MANY_IDS = "too-many-ids"  # the history has too many generated IDs to compare
     TOO_MANY_SUMS = "too-many-sums"  # additions with unknown outcomes allow too many possible counter values
     REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
@@ -92,12 +96,14 @@ class Result(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        anomalies: One entry per anomaly name. Empty unless the verdict is `invalid`.
+        anomalies: One entry per anomaly name. Empty unless the verdict is `invalid`, and also if only
+            `--strict` made it so.
         reason: Why the verdict is `unknown` or `vacuous`. None for the other verdicts.
         metrics: Counts and durations, such as `propagation_p99_ms`.
         consistency: The consistency models that were checked, for transactions.
         permitted: The names of anomalies that were found but that these models permit.
         warnings: Irregularities that show no lost or wrong data. They affect the verdict only under `--strict`.
+        never_succeeded: The operation types that completed, but never successfully.
     """
 
     verdict: Verdict
@@ -107,20 +113,34 @@ class Result(msgspec.Struct, frozen=True):
     consistency: tuple[str, ...] = ()
     permitted: tuple[str, ...] = ()
     warnings: tuple[Anomaly, ...] = ()
+    never_succeeded: tuple[str, ...] = ()
 
 
 _VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ)
 
 
 def build_result(
-    anomalies: Sequence[Anomaly], reason: Reason | None = None, metrics: dict[str, int | float] | None = None
+    anomalies: Sequence[Anomaly],
+    reason: Reason | None = None,
+    metrics: dict[str, int | float] | None = None,
+    warnings: Sequence[Anomaly] = (),
 ) -> Result:
     """Derive the verdict. An anomaly takes precedence over a `reason` for an unknown or vacuous verdict."""
     if anomalies:
-        return Result(Verdict.INVALID, tuple(anomalies), metrics=metrics or {})
-    if reason is None:
-        return Result(Verdict.VALID, metrics=metrics or {})
-    return Result(Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN, (), reason, metrics or {})
+        verdict = Verdict.INVALID
+        reason = None
+    elif reason is None:
+        verdict = Verdict.VALID
+    else:
+        verdict = Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN
+    return Result(verdict, tuple(anomalies), reason, metrics or {}, warnings=tuple(warnings))
+
+
+def reject_warnings(result: Result) -> Result:
+    """Apply `--strict`: make a valid result invalid if it has warnings."""
+    if result.verdict is Verdict.VALID and result.warnings:
+        return msgspec.structs.replace(result, verdict=Verdict.INVALID)
+    return result
 
 
 class AnomalyLog:

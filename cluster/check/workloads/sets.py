@@ -6,7 +6,8 @@ are:
 - `lost`: a final read lacks an element that was known when the read began.
 - `never-added`: a read returns an element before any client tried to add it.
 - `aborted-read`: a read returns an element although every attempt to add it failed.
-- `duplicate`: a read returns an element twice.
+
+A read that returns an element twice causes only the warning `duplicate`, because Jepsen converts each read to a set.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from collections.abc import Hashable, Iterable, Sequence
 
 from cluster.check.workloads.final_reads import select_final_reads
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, AnomalyLog, Result, build_result
+from cluster.check.workloads.result import Anomaly, AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import identify, identify_all, is_array, malformed_value, value_of
 
 _LOST_LISTED_MAX = 1_000
@@ -32,7 +33,8 @@ def check_set(operations: Sequence[Operation]) -> Result:
     reads = [operation for operation in operations if operation.f == "read"]
     successful_reads = [read for read in reads if read.outcome == "ok"]
     log = AnomalyLog()
-    first_reads = _find_first_reads(successful_reads, log)
+    warnings = AnomalyLog()
+    first_reads = _find_first_reads(successful_reads, warnings)
     _check_origins(first_reads, adds, log)
 
     attempted = {identify(add.value) for add in adds}
@@ -53,7 +55,8 @@ def check_set(operations: Sequence[Operation]) -> Result:
         "final_reads": len(final.reads),
         **_measure_propagation(stable, known, stale),
     }
-    return build_result([*_report_lost(lost, known), *log.anomalies()], final.inconclusive_reason, metrics)
+    reason = final.inconclusive_reason or (None if first_reads else Reason.NO_READ)
+    return build_result([*_report_lost(lost, known), *log.anomalies()], reason, metrics, warnings.anomalies())
 
 
 def _read_elements(read: Operation) -> tuple[Hashable, ...]:
@@ -67,15 +70,15 @@ def _read_elements(read: Operation) -> tuple[Hashable, ...]:
     return identify_all(read.result)
 
 
-def _find_first_reads(reads: Iterable[Operation], log: AnomalyLog) -> OperationByElement:
-    """Map each element to the first completed read that returned it, and report `duplicate` anomalies."""
+def _find_first_reads(reads: Iterable[Operation], warnings: AnomalyLog) -> OperationByElement:
+    """Map each element to the first completed read that returned it, and warn of duplicates."""
     first_reads: OperationByElement = {}
     for read in sorted(reads, key=lambda read: read.completed_at):
         elements = _read_elements(read)
         if len(set(elements)) < len(elements):
             for element, count in Counter(elements).items():
                 if count > 1:
-                    log.add_once(element, "duplicate", read, element=value_of(element))
+                    warnings.add_once(element, "duplicate", read, element=value_of(element))
         first_reads.update({element: read for element in elements if element not in first_reads})
     return first_reads
 

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from cluster.session.history_files import CheckObserver, CheckOptions, check_text
 from cluster.session.journal import Journal
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
@@ -116,6 +117,14 @@ def test_every_nodes_final_read_counts(tmp_path: Path, capsys: Capture, field: s
     assert check(tmp_path, history({field: True}), "--json") == 1
     assert json.loads(capsys.readouterr().out)["passed_over"] == {}
     assert check(tmp_path, history({})) == 0
+
+
+def test_warning_is_reported_and_fails_only_a_strict_check(tmp_path: Path, capsys: Capture) -> None:
+    history = json_history(("broadcast", 1, 1), ("read", None, [1, 1]))
+    assert check(tmp_path, history) == 0
+    assert "warning: duplicate: 1 appears more than once" in capsys.readouterr().out
+    report = check_text(history, CheckOptions(strict=True), CheckObserver()).build_document()
+    assert (report["verdict"], [warning["name"] for warning in report["warnings"]]) == ("invalid", ["duplicate"])
 
 
 def test_vacuous_history_exits_with_3(tmp_path: Path, capsys: Capture) -> None:

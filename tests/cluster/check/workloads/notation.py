@@ -46,13 +46,17 @@ def check(workload: str, operations: list[Operation], *models: str) -> Result:
     """Check a history, and verify that the result can be formatted."""
     result = check_workload(workload, operations, models)
     assert summarize_result(result)
-    assert all(len(explain_anomaly(anomaly)) > 1 for anomaly in result.anomalies)
+    assert all(len(explain_anomaly(anomaly)) > 1 for anomaly in (*result.anomalies, *result.warnings))
     json.dumps(result_document(result))
     return result
 
 
 def anomaly_names(result: Result) -> set[str]:
     return {anomaly.name for anomaly in result.anomalies}
+
+
+def warning_names(result: Result) -> set[str]:
+    return {warning.name for warning in result.warnings}
 
 
 def txn(text: str, outcome: Outcome = "ok", **fields: Any) -> Call:

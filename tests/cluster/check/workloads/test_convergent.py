@@ -11,6 +11,7 @@ import pytest
 
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.history import Operation
+from cluster.check.workloads.report import summarize_result
 from cluster.check.workloads.result import Reason, Verdict
 from cluster.check.workloads.unique_ids import check_unique_ids
 from cluster.check.workloads.values import format_value
@@ -21,6 +22,7 @@ from tests.cluster.check.workloads.notation import (
     check,
     sample_outcome,
     sample_span,
+    warning_names,
 )
 from tests.marks import exhaustive_except
 
@@ -56,7 +58,6 @@ MAYBE = Call("add", 5, outcome="info")
         ("g-set", "never-added", [ADD, read([1, 99]), final([1])]),
         ("g-set", "never-added", [read([1]), ADD, final([1])]),
         ("g-set", "aborted-read", [Call("add", 1, outcome="fail"), final([1])]),
-        ("g-set", "duplicate", [ADD, final([1, 1])]),
         ("g-counter", "wrong-total", [ADD, MAYBE, final(3)]),
         ("pn-counter", "wrong-total", [ADD, Call("add", -4, outcome="fail"), final(-3)]),
     ],
@@ -68,7 +69,8 @@ def test_planted_anomaly_is_reported(workload: str, name: str, calls: list[Call]
 @pytest.mark.parametrize(
     ("workload", "calls", "reason"),
     [
-        ("echo", [Call("echo", "a", {"echo": "a", "type": "echo_ok"}), Call("echo", "b", outcome="info")], None),
+        ("echo", [Call("echo", "a", {"echo": "a", "type": "echo_ok"}), Call("echo", "b", "b")], None),
+        ("echo", [Call("echo", "a", "a"), Call("echo", "b", outcome="info")], Reason.UNANSWERED_ECHO),
         ("echo", [Call("echo", "a", outcome="info")], Reason.NO_SUCCESS),
         ("unique-ids", [Call("generate", None, value) for value in (1, "1", True, [1], "[1]")], None),
         ("g-set", [ADD, MAYBE, read([]), final([], "n0"), final([1], "n0")], None),
@@ -78,7 +80,7 @@ def test_planted_anomaly_is_reported(workload: str, name: str, calls: list[Call]
         ("g-set", [ADD, final([1]), final([], "n1"), final(None, "n1", outcome="fail")], Reason.FINAL_READ_FAILED),
         ("g-counter", [ADD, MAYBE, read(0), final(1, "n0"), final(6, "n1")], None),
         ("g-counter", [ADD, read(0), ADD], Reason.NO_FINAL_READ),
-        ("g-counter", [MAYBE, Call("add", 10**30 + 1, outcome="info"), final(7)], Reason.TOO_MANY_SUMS),
+        ("g-counter", [ADD, MAYBE, Call("add", 10**30 + 1, outcome="info"), final(8)], Reason.TOO_MANY_SUMS),
     ],
 )
 def test_history_without_a_proven_anomaly(workload: str, calls: list[Call], reason: Reason | None) -> None:
@@ -93,6 +95,25 @@ def test_history_without_a_proven_anomaly(workload: str, calls: list[Call], reas
 def test_value_of_another_workload_is_rejected(workload: str, call: Call) -> None:
     with pytest.raises(Malformed):
         check(workload, build_history([call]))
+
+
+def test_element_listed_twice_is_only_a_warning() -> None:
+    result = check("broadcast", build_history([Call("broadcast", 1), final([1, 1])]))
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, {"duplicate"})
+
+
+@pytest.mark.parametrize(
+    ("workload", "calls", "f"),
+    [
+        ("broadcast", [Call("broadcast", 5, outcome="info"), final([])], "broadcast"),
+        ("g-set", [MAYBE, final([5])], "add"),
+        ("g-counter", [MAYBE, final(5)], "add"),
+        ("g-counter", [ADD, final(None, outcome="fail")], "read"),
+    ],
+)
+def test_operation_type_without_a_success_is_vacuous_and_named(workload: str, calls: list[Call], f: str) -> None:
+    result = check(workload, build_history(calls))
+    assert (result.verdict, summarize_result(result)) == (Verdict.VACUOUS, f"no {f} operation succeeded")
 
 
 def test_long_list_is_abbreviated_between_elements() -> None:
@@ -125,7 +146,7 @@ def is_valid_set(operations: list[Operation]) -> bool:
             required = {add.value for add in effective if add.completed_at < one.invoked_at}
             required.update(*(other.result for other in reads if other.completed_at < one.invoked_at))
             elements = set(one.result)
-            if len(elements) < len(one.result) or elements - allowed or (one.is_final and required - elements):
+            if elements - allowed or (one.is_final and required - elements):
                 break
         else:
             return True

@@ -12,7 +12,14 @@ import pytest
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.history import Operation, Outcome
 from cluster.check.workloads.result import Reason, Verdict
-from tests.cluster.check.workloads.notation import Call, anomaly_names, build_history, check, sample_outcome
+from tests.cluster.check.workloads.notation import (
+    Call,
+    anomaly_names,
+    build_history,
+    check,
+    sample_outcome,
+    warning_names,
+)
 from tests.marks import exhaustive_except
 
 
@@ -24,7 +31,19 @@ def poll(*pairs: tuple[int, Any], process: int = 0, outcome: Outcome = "ok") -> 
     return Call("poll", [["poll"]], [["poll", {"k": pairs}]], outcome, process)
 
 
-def listed(offset: int) -> Call:
+def commit(offset: int) -> Call:
+    return Call("commit_offsets", {"k": offset})
+
+
+def final(call: Call) -> Call:
+    return call._replace(is_final=True)
+
+
+def by_one_client(*calls: Call) -> list[Call]:
+    return [call._replace(process=7) for call in calls]
+
+
+def listed(offset: int | None) -> Call:
     return Call("list_committed_offsets", ["k"], {"k": offset})
 
 
@@ -32,6 +51,8 @@ A, B, C = (1, "a"), (5, "b"), (10**18, "c")
 SENT = [send(*A), send(*B), send(*C)]
 ASSIGN = Call("assign", ["k"], process=0)
 COMMIT = Call("commit_offsets", {"k": 5}, outcome="info")
+CRASH = Call("crash", outcome="info")
+UNRECORDED = Call("poll", [["poll"]], [["poll"]], process=0)
 
 
 @pytest.mark.parametrize(
@@ -46,7 +67,14 @@ COMMIT = Call("commit_offsets", {"k": 5}, outcome="info")
         ("int-nonmonotonic-poll", [*SENT, poll(B, A)]),
         ("poll-skip", [*SENT, poll(A), poll(), poll(C), poll(A, B, process=1)]),
         ("int-poll-skip", [*SENT, poll(A, C), poll(A, B, process=1)]),
-        ("uncommitted-offset", [COMMIT, listed(6)]),
+        ("unseen", [*SENT, final(poll(A))]),
+        ("unseen", [*SENT, final(ASSIGN), poll(A), poll()]),
+        ("unseen", [*SENT, CRASH, ASSIGN, poll(A), poll()]),
+        ("unseen", [*SENT, poll(outcome="info"), final(poll(B, C, process=1))]),
+        ("nonmonotonic-send", by_one_client(send(*B), send(*A))),
+        ("nonmonotonic-send", [*by_one_client(send(*B), send(*A, "info")), poll(A, B)]),
+        ("uncommitted-offset", [COMMIT, listed(7)]),
+        ("uncommitted-offset", [*SENT, commit(1), listed(6)]),
         ("uncommitted-offset", [listed(5), COMMIT]),
     ],
 )
@@ -57,9 +85,22 @@ def test_planted_anomaly_is_reported(name: str, calls: list[Call]) -> None:
 @pytest.mark.parametrize(
     ("calls", "reason"),
     [
-        ([*SENT, poll(A, B), ASSIGN, poll(A), listed(0), COMMIT, listed(5)], None),
+        ([*SENT, poll(A, B, C), ASSIGN, poll(A), listed(0), commit(5), listed(5), CRASH], None),
+        ([send(*A), poll(A), commit(1), listed(2)], None),
+        ([*SENT, poll(A, B, C), commit(1), listed(5)], None),
+        ([*SENT, poll(A, B, C), COMMIT], Reason.TYPE_NEVER_SUCCEEDED),
+        ([send(*B), send(*A), poll(A, B)], None),
+        ([*by_one_client(send(*B, "info"), send(*A)), poll(A, B)], None),
+        ([send(*A), poll(A), UNRECORDED], None),
+        ([*SENT, poll(A), final(ASSIGN), UNRECORDED], None),
+        (
+            [*SENT, poll(A), final(ASSIGN), UNRECORDED, UNRECORDED._replace(span=(9_900, 9_901))],
+            Reason.UNRECORDED_POLLS,
+        ),
+        ([*SENT, poll(B), final(ASSIGN), UNRECORDED], Reason.UNRECORDED_POLLS),
+        ([*SENT, poll(A, B)], Reason.UNPOLLED_MESSAGES),
         ([*SENT, poll(A), poll(outcome="fail"), poll(C), poll(A, B, process=1)], None),
-        ([*SENT, Call("subscribe", ["k"], process=0), poll(A, B), poll(A)], None),
+        ([*SENT, Call("subscribe", ["k"], process=0), poll(A, B, C), poll(A)], None),
         ([*SENT, poll(outcome="info"), poll(B, C, process=1)], Reason.INDEFINITE_POLL),
         ([send(*A), poll(A), send(*B)], Reason.NO_FINAL_READ),
         ([*SENT, poll()], Reason.NO_READ),
@@ -68,6 +109,21 @@ def test_planted_anomaly_is_reported(name: str, calls: list[Call]) -> None:
 def test_history_without_a_proven_anomaly(calls: list[Call], reason: Reason | None) -> None:
     result = check("kafka", build_history(calls))
     assert (result.anomalies, result.reason) == ((), reason)
+
+
+@pytest.mark.parametrize(
+    ("calls", "names"),
+    [
+        ([commit(5), listed(None)], {"missing-commit"}),
+        ([commit(1), commit(5), listed(1)], {"missing-commit"}),
+        ([commit(5), commit(1), listed(1)], set()),
+        ([commit(5), listed(None), final(listed(5))], set()),
+        ([listed(None), commit(5)], set()),
+    ],
+)
+def test_commit_missing_from_the_last_listing_is_a_warning(calls: list[Call], names: set[str]) -> None:
+    result = check("kafka", build_history([*SENT, poll(A, B, C), *calls]))
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, names)
 
 
 @pytest.mark.parametrize(
@@ -151,7 +207,8 @@ def test_verdict_matches_the_reference(histories: int) -> None:
     verdicts: Counter[Verdict] = Counter()
     for seed in range(histories):
         operations = generate_log_history(Random(seed))
-        verdict = check("kafka", operations).verdict
+        result = check("kafka", operations)
+        verdict = Verdict.VALID if result.reason is Reason.UNPOLLED_MESSAGES else result.verdict  # no final polls here
         assert (verdict is not Verdict.INVALID) == is_valid_log(operations), seed
         verdicts[verdict] += 1
     assert min(verdicts[Verdict.VALID], verdicts[Verdict.INVALID]) > histories / 8
