@@ -151,7 +151,8 @@ def _check_registers(
         operations = _load_registers(history, options, observer)
     # A lab begins with an empty store.
     initial = None if history.recorded_workload is not None and options.initial == UNSTATED else options.initial
-    result = check_history(operations, options.steps_max, initial, observer.start_register_check(operations.count))
+    report_progress = observer.start_register_check(operations.count)
+    result = check_history(operations, options.steps_max, initial, report_progress, options.strict)
     return RegisterReport(operations, result, _elapsed_ms(started_s))
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result, Verdict
+from cluster.check.workloads.txn.summaries import TRANSACTION_TEMPLATES
 from cluster.check.workloads.values import format_value, is_array
 
 _DEPENDENCIES_SHOWN_MAX = 12
@@ -42,15 +43,7 @@ _ANOMALY_TEMPLATES = {
     "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
     "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
     "uncommitted-offset": "key {key} lists committed offset {offset}, but no client committed past {highest}",
-    "internal": "a transaction read {value} from key {key}, which contradicts its own earlier writes: {own_writes}",
-    "never-written": "a read of key {key} returned {element}, which no transaction wrote",
-    "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",
-    "reordered-appends": "one transaction appended {missing} and then {element} to key {key}, "
-    "but a read returned {element} without {missing} before it",
-    "G1a": "aborted read: {element}{on_key} was read although its transaction failed",
-    "G1b": "intermediate read: {element} was read from key {key}, but its writer later wrote {final}",
-    "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
-    "non-repeatable-read": "one transaction read two values of key {key} without writing it: {values}",
+    **TRANSACTION_TEMPLATES,
 }
 _CYCLE_SUMMARIES = {
     "G0": "write cycle",
@@ -65,6 +58,7 @@ _REASON_TEXTS = {
     Reason.NO_WRITE: "no write succeeded",
     Reason.NO_READ: "no read returned any data",
     Reason.NO_FINAL_READ: "no successful final read followed the last write",
+    Reason.NO_DEPENDENCY: "no transaction depends on another; use more transactions or fewer keys",
     Reason.FINAL_READ_FAILED: "a node's last final read failed, so the node may not have converged",
     Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
     "may have consumed it; end the history by polling every key from the beginning",
@@ -178,7 +172,10 @@ def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
         action = f"{final}{operation.f} {format_value(value, _VALUE_CHARS_MAX)}"
     if anomaly.name == "lost" and operation is anomaly.operations[-1]:
         action += f", without {format_value(anomaly.details['element'])}"  # the shortened list does not show this
-    return f"process {operation.process}{at}, {operation.outcome}: {action}"
+    # `faultline own` names its clients as the nodes and the debugger do: c10.
+    is_client_name = operation.process.startswith("c") and operation.process[1:].isdigit()
+    client = operation.process if is_client_name else f"process {operation.process}"
+    return f"{client}{at}, {operation.outcome}: {action}"
 
 
 def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:

@@ -29,6 +29,7 @@ class Reason(StrEnum):
     NO_WRITE = "no-write"  # no write succeeded
     NO_READ = "no-read"  # no read returned any data
     NO_FINAL_READ = "no-final-read"  # no final read (of the converged state) succeeded after the last write
+    NO_DEPENDENCY = "no-dependency"  # no transaction depends on another
     FINAL_READ_FAILED = "final-read-failed"  # a node's last final read failed, so it may not have converged
     INDEFINITE_POLL = "indefinite-poll"  # a poll with an unknown outcome may have consumed a missing message
     UNPOLLED_MESSAGES = "unpolled-messages"  # acknowledged messages were never polled, and there are no final polls
@@ -116,7 +117,7 @@ class Result(msgspec.Struct, frozen=True):
     never_succeeded: tuple[str, ...] = ()
 
 
-_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ)
+_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ, Reason.NO_DEPENDENCY)
 
 
 def build_result(

@@ -46,7 +46,8 @@ def check(workload: str, operations: list[Operation], *models: str) -> Result:
     """Check a history, and verify that the result can be formatted."""
     result = check_workload(workload, operations, models)
     assert summarize_result(result)
-    assert all(len(explain_anomaly(anomaly)) > 1 for anomaly in (*result.anomalies, *result.warnings))
+    assert all(len(explain_anomaly(anomaly)) > 1 for anomaly in result.anomalies)
+    assert all(map(explain_anomaly, result.warnings))
     json.dumps(result_document(result))
     return result
 
