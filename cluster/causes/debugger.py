@@ -36,6 +36,7 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
 from cluster.causes.why import describe_message_outcome, explain_message, explain_step
 from cluster.causes.why_pattern import explain_match, explain_newest_match
+from cluster.commands.targets import is_client_name
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
@@ -125,7 +126,8 @@ class ReadOnlyDebugger(Generic[RunT]):
             command.position.pattern if isinstance(command, debug_commands.GoTo) else getattr(command, "pattern", None)
         )
         if pattern is not None:
-            self._check_nodes(pattern.nodes)
+            has_clients = self.run.trace.protocols.has_user_nodes
+            self._check_nodes(name for name in pattern.nodes if not (has_clients and is_client_name(name)))
             event = event_types(self.run.trace.protocols).get(pattern.event)
             if event is not None and event.check_trace is not None:
                 event.check_trace(self.run.trace)
@@ -296,7 +298,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         if command.step is not None:
             if not self.run.advance_to(command.step):
                 raise NotReached(f"the run ends at step {self.run.steps_available:,}")
-            return explain_step(trace, command.step)
+            return self._explain_step(command.step)
         if command.pattern is not None:
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
@@ -309,7 +311,14 @@ class ReadOnlyDebugger(Generic[RunT]):
             return explain_newest_match(
                 trace, msgspec.structs.replace(pattern, at_nodes=nodes), self.run.nodes, self.step
             )
-        return explain_step(trace, self.step)
+        return self._explain_step(self.step)
+
+    def _explain_step(self, step: int) -> list[Claim]:
+        trace = self.run.trace
+        # For user-supplied nodes, the report of a violation is a step of its own, with nothing else to explain.
+        if trace.protocols.has_user_nodes and (violation := dict(list_violations(trace)).get(step)) is not None:
+            return explain_violation(trace, violation, step, self.run.nodes, self.run.injected_bugs)
+        return explain_step(trace, step)
 
     def _explain_violation(self) -> list[Claim]:
         """Explain a violation, after moving to one if the current step has none."""

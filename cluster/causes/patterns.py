@@ -24,6 +24,7 @@ from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
+from cluster.commands.targets import is_client_name
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from cluster.telemetry.input_kinds import DISK, REQUEST, TIMER
@@ -198,16 +199,28 @@ def _build_loss_match(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> 
 
 
 def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bool:
+    # In the trace, all clients share one name. Only the router's record has the name of each.
+    record = sent.message.record if isinstance(sent.message, ObservedMessage) else None
+    sender, receiver = (sent.sender, sent.receiver) if record is None else (record.sender, record.dest)
     return (
         (not pattern.kinds or sent.kind in pattern.kinds)
         # Roles are as of the sending: `from leader` matches any node that considered itself leader at that time.
-        and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
-        and _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step)
+        and (sender in pattern.sender or _is_among_targets(trace, sent.sender, pattern.sender, sent.step))
+        and (receiver in pattern.receiver or _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step))
         and all(meets_condition(sent, condition) for condition in pattern.conditions)
         and all(
-            isinstance(sent.message, ObservedMessage) and sent.message.contains(term) for term in pattern.body_terms
+            isinstance(sent.message, ObservedMessage) and _mentions(sent.message, term) for term in pattern.body_terms
         )
     )
+
+
+def _mentions(message: ObservedMessage, term: str) -> bool:
+    """Check whether a message's body contains `term`, or `term` is a client that the message is from or to."""
+    name = term.lower()
+    if not is_client_name(name):
+        return message.contains(term)
+    record = message.record
+    return name in (record.sender, record.src, record.dest) or message.contains(f'"{name}"')
 
 
 def meets_condition(sent: SentMessage, condition: Condition) -> bool:

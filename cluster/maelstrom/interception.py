@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands.targets import Targets, is_client_name
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.maelstrom.control import BreakpointHit
@@ -33,14 +34,18 @@ class _ActiveRule:
         rule = self.rule
         return (
             rule.type in (user_nodes.ANY_TYPE, message.type)
-            and (not rule.senders or message.sender in rule.senders)
-            and (not rule.receivers or message.dest in rule.receivers)
+            and _is_selected(message.sender, rule.senders)
+            and _is_selected(message.dest, rule.receivers)
         )
 
     @property
     def remaining_command(self) -> str:
         """The text of the rule's command, with its match limit reduced by the matches so far."""
         return replace(self.rule, times=self.rule.times and self.rule.times - self.match_count).canonical()
+
+
+def _is_selected(name: str, targets: Targets) -> bool:
+    return not targets or name in targets or (user_nodes.ANY_CLIENT in targets and is_client_name(name))
 
 
 def _describe_message(message: Message) -> str:

@@ -41,7 +41,10 @@ ALLOWED = {
         "cluster/supervisor/own/crash_logs.py",
     ),
     "parses a trainee's free-text answer": ("scenarios/drill/ground_truth.py",),
-    "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
+    "maps the text of released recordings to codes": (
+        "cluster/telemetry/legacy.py",
+        "cluster/causes/own/legacy_witness.py",
+    ),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",
         # Parts of the keys of `passed_over`, which are released in JSON.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from tui.cli.debug_text import render_svg
@@ -29,7 +30,11 @@ def supports_full_screen() -> bool:
 
 
 def show_debugger(
-    debugger: ReadOnlyDebugger[Any], source: str, divergence_warning: str, share: ShareSettings | None = None
+    debugger: ReadOnlyDebugger[Any],
+    source: str,
+    divergence_warning: str,
+    share: ShareSettings | None = None,
+    notices: Sequence[str] = (),
 ) -> int:
     """Show the debugger until the user quits, and return the exit code.
 
@@ -40,6 +45,7 @@ def show_debugger(
         source: A description of the run, for the title bar.
         divergence_warning: A warning that the replayed run differs from the saved one, or "".
         share: If given, the settings of a web server that also shows the screen in browsers.
+        notices: Lines to show until the first command runs. They do not affect the exit code.
     """
     from cluster.causes.own.run import ObservedRun
     from cluster.sim.debugger import Debugger
@@ -48,7 +54,7 @@ def show_debugger(
     from tui.modes.debugger.state import RunSource
 
     require_terminal()
-    run = DebugRun(debugger, source, divergence_warning)
+    run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
     run_source = RunSource.SIMULATION if isinstance(debugger, Debugger) else RunSource.RECORDING
     asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))

@@ -13,7 +13,7 @@ import os
 import shutil
 import stat
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import chain
 from typing import Protocol
@@ -73,6 +73,7 @@ def run_and_report(
     *,
     as_json: bool,
     divergence_warning: str = "",
+    extra_json: Callable[[], Mapping[str, object]] = dict,
 ) -> int:
     """Run the commands given with `--do`, print their output and return the exit code.
 
@@ -82,6 +83,7 @@ def run_and_report(
         help_text: The text that the interactive prompt prints for `help`.
         divergence_warning: A warning that the replay of a saved run differs from the original, or "". If there is a
             warning and no command fails, the warning is printed last and the exit code is 3 (unknown).
+        extra_json: Returns more fields for the JSON report. It is called after the final checks.
     """
     commands: Iterable[str] = chain.from_iterable(map(expand_commands, do_values))
     is_multi_command = "-" in do_values and _is_stdin_pipe()
@@ -105,12 +107,8 @@ def run_and_report(
             if violation is None
             else [{"monitor": violation.check_name, "evidence": violation.evidence, "at_step": run.violation_step}]
         )
-        print(
-            json.dumps(
-                {"source": source, "steps": run.steps_available, "violations": violations, "answers": results},
-                ensure_ascii=False,
-            )
-        )
+        report = {"source": source, "steps": run.steps_available, "violations": violations, "answers": results}
+        print(json.dumps({**report, **extra_json()}, ensure_ascii=False))
     if failure:
         return print_error(failure, code)
     if divergence_warning:

@@ -14,10 +14,12 @@ A field's `name=` is its key in JSON output.
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 import msgspec
 
-from cluster.causes.claims import Claim, Effects, Input, MessageSummary
-from cluster.core.types import NodeId
+from cluster.causes.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
+from cluster.core.types import Micros, NodeId
 
 # ---- parts of a line -------------------------------------------------------------------------------------------------
 
@@ -87,3 +89,136 @@ class NodeObserved(Claim, frozen=True):
     node: NodeId
     process_state: str = msgspec.field(name="process")
     leadership: Leadership | None
+
+
+# ---- lines that explain a violation ----------------------------------------------------------------------------------
+
+
+class MessageRole(StrEnum):
+    """Why an explanation cites a message."""
+
+    REQUEST = "request"  # of a witness operation
+    RESPONSE = "response"  # of a witness operation
+    FORWARDED = "forwarded"  # a copy of the request, which its receiver sent to another node
+    SENT = "sent"  # the node in question sent it
+    INCOMING = "incoming"  # it was sent to the node in question
+    CARRIER = "carrier"  # it contains a value that a witness operation wrote
+
+
+class LogGap(StrEnum):
+    """Why a part of the evidence is missing."""
+
+    RATE_LIMIT = "rate-limit"  # the router logs a limited number of messages per second
+    DISCARDED = "discarded"  # a live timeline has only the newest steps
+    NOT_RECORDED = "not-recorded"  # the recording is damaged or incomplete
+    STDERR_LIMIT = "stderr-limit"
+    NOT_CHECKED = "not-checked"  # the final checks, which build the witness, have not run
+
+
+class OperationWitnessed(ProofItem, frozen=True, tag="witnessed"):
+    """A row of the witness that describes an operation of `client`. An ID is 0 if there was no such message."""
+
+    client: str
+    request_id: int = msgspec.field(name="request")
+    response_id: int = msgspec.field(name="response")
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.request_id
+
+
+class MessageCited(Claim, frozen=True):
+    """`message` was delivered or lost at this step, or was sent at this step and is still on its way.
+
+    Attributes:
+        cause: Why the message was lost (see `Losses.cause`), or "".
+        fault: The ID of the fault that dropped the message, or 0.
+        values: For a carrier, the key and the value that its body contains.
+    """
+
+    role: MessageRole
+    message: MessageSummary
+    is_delivered: bool
+    cause: str
+    fault: int
+    values: tuple[str, ...]
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.message.id
+
+
+class MessageMissing(Claim, frozen=True):
+    """The trace lacks an operation's request or response. `gap` is None if that message never existed."""
+
+    role: MessageRole
+    message_id: int = msgspec.field(name="message")
+    gap: LogGap | None
+
+
+class NodeReceived(Claim, frozen=True):
+    """During an operation, `node` received this many messages from each of `senders`, the last at this step."""
+
+    node: NodeId
+    senders: tuple[tuple[str, int], ...]
+    last_message_id: int = msgspec.field(name="message")
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.last_message_id
+
+
+class NodeLosses(Claim, frozen=True):
+    """During an operation, messages between `node` and `peers` were lost, the first at this step."""
+
+    node: NodeId
+    peers: tuple[str, ...]
+    losses: Losses
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.losses.messages[0]
+
+
+class CarriersLost(Claim, frozen=True):
+    """These further messages that contain `values` were lost."""
+
+    values: tuple[str, ...]
+    messages: tuple[int, ...]
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.messages[0]
+
+
+class ValueNotReceived(Claim, frozen=True):
+    """Between a write and this step, `node` received no logged message that contains the write's `values`.
+
+    `truncated_count` of the messages that it received were logged, and therefore searched, only in part.
+    """
+
+    node: NodeId
+    values: tuple[str, ...]
+    truncated_count: int
+
+
+class StderrWritten(Claim, frozen=True):
+    """`node` wrote the line `text`. The answer leaves out `omitted_count` other lines from about the same time."""
+
+    node: NodeId
+    at_us: Micros
+    text: str
+    omitted_count: int
+
+
+class EvidenceMissing(Claim, frozen=True):
+    """The explanation may be incomplete. `count` is the number of missing messages, steps or stderr lines."""
+
+    gap: LogGap
+    count: int
+
+
+class AlsoViolated(Claim, frozen=True):
+    """Another check was first violated at this step."""
+
+    invariant: str

@@ -10,46 +10,41 @@ its role. A `Claim` is one line of the debugger's output.
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Sequence
 from itertools import takewhile
-from operator import attrgetter
 from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim, InputHandled, MessageSummary, ProofItem
+from cluster.causes.claims import Claim, InputHandled, MessageSummary
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.causes.own.claims import (
-    FaultDropped,
     Leadership,
     NodeObserved,
     RoleEvidence,
     SendCause,
     UserMessageSummary,
 )
+from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.rendering import find_leadership_change
+from cluster.causes.own.violation import explain_observed_violation
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
 from cluster.causes.patterns import Pattern
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.observed import Emitted, ObservedMessage, RoleInferred
-from cluster.telemetry.traffic import StderrLine
 from cluster.telemetry.turns import LostMessage, SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
 SUMMARY_CHARS_MAX: Final = 120
-STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
 # The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received.
 # "request": the cause is the request being answered. "input": the cause is presumably the last message received.
 _CAUSED_BY_INPUT: Final = ("request", "input")
-_at_us = attrgetter("at_us")
 
 
 class MessagesByCause:
@@ -63,34 +58,13 @@ class MessagesByCause:
             self.effects.setdefault(cause, []).extend([sent.number for sent in turn.sent])
 
 
-class StderrIndex:
-    """The lines that the nodes wrote to stderr. Their timestamps count from the start of the trace."""
-
-    def __init__(self) -> None:
-        self._lines: dict[NodeId, list[StderrLine]] = {}
-
-    def add(self, line: StderrLine) -> None:
-        lines = self._lines.setdefault(line.node, [])
-        lines.append(line)
-        if len(lines) > STDERR_LINES_MAX:
-            self._lines[line.node] = lines[STDERR_LINES_MAX // 2 :]
-
-    def between(self, node: NodeId, since_us: Micros, until_us: Micros) -> list[StderrLine]:
-        lines = self._lines.get(node, [])
-        return lines[bisect_left(lines, since_us, key=_at_us) : bisect_right(lines, until_us, key=_at_us)]
-
-
 def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
     leadership = find_leadership_change(turn)
     return leadership is not None and leadership.is_leader
 
 
 class ObservedExplainer(Explainer):
-    """The debugger's plug-in for user-supplied nodes. It uses only their messages and their stderr output.
-
-    Attributes:
-        witness_by_check: For each violated check, the lines of text with which the checker proves the violation.
-    """
+    """The debugger's plug-in for user-supplied nodes. It uses only their messages and their stderr output."""
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     # The inferred state of a node, with its initial values.
@@ -99,8 +73,7 @@ class ObservedExplainer(Explainer):
     indexes = (MessagesByCause,)
 
     def __init__(self) -> None:
-        self.stderr = StderrIndex()
-        self.witness_by_check: dict[str, tuple[str, ...]] = {}
+        self.evidence = Evidence()
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
         """Add the start of the message's body to `summary`."""
@@ -166,18 +139,7 @@ class ObservedExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """List the checker's proof, then every fault that dropped messages, because any of them may have mattered."""
-        losses: dict[int, list[LostMessage]] = {}
-        for lost in trace.losses:
-            if lost.fault and lost.step <= violation.step:
-                losses.setdefault(lost.fault, []).append(lost)
-        commands = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
-        dropped = [
-            FaultDropped(lost[0].step, fault, commands.get(fault, "unknown"), len(lost), lost[0].number)
-            for fault, lost in reversed(losses.items())
-        ]
-        witness = self.witness_by_check.get(violation.invariant, ())
-        return [*(ProofItem(violation.step, "", line) for line in witness), *dropped]
+        return explain_observed_violation(trace, self.evidence, violation)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         """Describe the state of a node's process, and whether the node acts as leader."""
@@ -191,7 +153,7 @@ class ObservedExplainer(Explainer):
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the last lines that `node` wrote to stderr up to the end of `step`, for `show NODE stderr`."""
         later = trace.turns_after(step)  # a step lasts until the next turn begins
-        lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
+        lines = self.evidence.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
 
 

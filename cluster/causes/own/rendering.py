@@ -10,25 +10,41 @@ Importing this module registers the functions with `causes.rendering`.
 
 from __future__ import annotations
 
+from typing import Final
+
 from cluster.causes.own.claims import (
+    AlsoViolated,
+    CarriersLost,
+    EvidenceMissing,
     FaultDropped,
     Leadership,
+    LogGap,
+    MessageCited,
+    MessageMissing,
+    MessageRole,
+    NodeLosses,
     NodeObserved,
+    NodeReceived,
     RoleEvidence,
     SendCause,
+    StderrWritten,
     UserMessageSummary,
+    ValueNotReceived,
 )
 from cluster.causes.rendering import (
     describe_effect_list,
     format_count,
     format_input,
+    format_loss_cause,
     format_message_details,
     format_pending_state,
+    join_with_and,
     list_effect_phrases,
     render,
 )
 from cluster.commands import display_command
 from cluster.core.types import NodeId
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.turns import Turn
 
 
@@ -104,3 +120,91 @@ def _render_node_observed(claim: NodeObserved) -> str:
     return f"{claim.node}  {claim.process_state}" + (
         f", {describe_effect_list(claim.leadership)}" if claim.leadership else ""
     )
+
+
+# ---- violations ------------------------------------------------------------------------------------------------------
+
+_MISSING_MESSAGE_TEXTS: Final = {
+    LogGap.RATE_LIMIT: "was above the message log's rate limit; try a lower --rate",
+    LogGap.DISCARDED: "is older than this timeline; use --record to keep all messages",
+    LogGap.NOT_RECORDED: "is missing from the message log",
+}
+_MISSING_EVIDENCE_TEXTS: Final = {
+    LogGap.RATE_LIMIT: "incomplete: {count:,} messages were above the message log's rate limit",
+    LogGap.DISCARDED: "incomplete: this timeline has discarded its first {count:,} steps",
+    LogGap.STDERR_LIMIT: "incomplete: {count:,} stderr lines are only in the nodes' log files",
+    LogGap.NOT_CHECKED: "no witness yet: the final checks build it (in the dashboard, press C)",
+}
+
+
+def _format_detail(label: str, text: str) -> str:
+    """Format a line that belongs to the unindented line above it."""
+    return f"  {label:<9} {text}"
+
+
+@render.register
+def _render_message_cited(claim: MessageCited) -> str:
+    message = claim.message
+    route = f"m{message.id} {message.sender} → {message.receiver}"
+    if claim.values:
+        route += f" with {join_with_and(claim.values)}"
+    body = format_message_details(message)
+    if claim.cause:
+        return _format_detail("lost", f"{route}, {format_loss_cause(claim.cause, claim.fault)}: {body}")
+    if not claim.is_delivered:
+        return _format_detail("pending", f"{route}: {body}")
+    label = "received" if claim.role in (MessageRole.INCOMING, MessageRole.CARRIER) else claim.role
+    return _format_detail(label, f"{route}: {body}")
+
+
+@render.register
+def _render_message_missing(claim: MessageMissing) -> str:
+    text = "none" if claim.gap is None else f"m{claim.message_id} {_MISSING_MESSAGE_TEXTS[claim.gap]}"
+    return _format_detail(claim.role, text)
+
+
+@render.register
+def _render_node_received(claim: NodeReceived) -> str:
+    if not claim.senders:
+        return _format_detail("meanwhile", f"{claim.node} received nothing from other nodes")
+    counts = join_with_and([f"{format_count(count, 'message')} from {sender}" for sender, count in claim.senders])
+    return _format_detail("meanwhile", f"{claim.node} received {counts} (last: m{claim.last_message_id})")
+
+
+@render.register
+def _render_node_losses(claim: NodeLosses) -> str:
+    losses = claim.losses
+    messages = f"{format_count(len(losses.messages), 'message')} between {claim.node} and {', '.join(claim.peers)}"
+    return _format_detail(
+        "lost", f"{messages} (first: m{losses.messages[0]}), {format_loss_cause(losses.cause, losses.fault)}"
+    )
+
+
+@render.register
+def _render_carriers_lost(claim: CarriersLost) -> str:
+    messages = format_count(len(claim.messages), "more message")
+    return _format_detail("lost", f"{messages} with {join_with_and(claim.values)} (first: m{claim.messages[0]})")
+
+
+@render.register
+def _render_value_not_received(claim: ValueNotReceived) -> str:
+    text = f"{claim.node} received no message with {join_with_and(claim.values)} up to this step"
+    if claim.truncated_count:
+        text += f" ({format_count(claim.truncated_count, 'long message')} searched only in part)"
+    return _format_detail("missing", text)
+
+
+@render.register
+def _render_stderr_written(claim: StderrWritten) -> str:
+    more = f" (+{claim.omitted_count:,} nearby: 'show {claim.node} stderr')" if claim.omitted_count else ""
+    return _format_detail(f"{claim.node} stderr", claim.text + more)
+
+
+@render.register
+def _render_evidence_missing(claim: EvidenceMissing) -> str:
+    return _MISSING_EVIDENCE_TEXTS[claim.gap].format(count=claim.count)
+
+
+@render.register
+def _render_also_violated(claim: AlsoViolated) -> str:
+    return f"'{display_check(claim.invariant)}' is also violated: type 'why {claim.step}'"

@@ -43,7 +43,6 @@ STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and 
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # An upper bound on the interval between two batches of the router's message log.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
-_LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
 # A message ID above all real ones. In a `_SortKey`, it sorts a lab event after all messages with the same time.
 _AFTER_ALL_MESSAGES: Final = 1 << 62
 
@@ -63,7 +62,6 @@ class ObservedRun(LoggedRun):
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.
         reported_us: The host time up to which the router has reported all messages.
         undelivered: The traced messages that are in flight, or that an operator holds back, by ID.
-        untraced_count: The number of messages missing from the trace because the router's log is rate-limited.
     """
 
     injected_bugs: tuple[str, ...] = ()
@@ -74,8 +72,9 @@ class ObservedRun(LoggedRun):
         self.violation: RecordedViolation | None = None
         self.reported_us: Micros = 0
         self.undelivered: dict[int, MessageRecord] = {}
-        self.untraced_count = 0
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
+        self._evidence = self._builder.protocols.explainer.evidence
+        self._evidence.workload = opened.workload
         self._steps_max = steps_max
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
@@ -90,6 +89,11 @@ class ObservedRun(LoggedRun):
         return tuple(sort_participants(self._builder.participants))
 
     @property
+    def untraced_count(self) -> int:
+        """The number of messages missing from the trace because the router's log is rate-limited."""
+        return self._evidence.unlogged_count
+
+    @property
     def gap_warning(self) -> str:
         """A one-line warning if messages are missing from the trace, or ""."""
         return f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
@@ -98,18 +102,17 @@ class ObservedRun(LoggedRun):
         """Queue a lab event, or the batch of the router's log that the event carries."""
         match event:
             case traffic.MessagesLogged():
-                self.untraced_count += event.skipped
+                self._evidence.unlogged_count += event.skipped
                 self.reported_us = max(self.reported_us, event.at_us)
                 self._queue_messages(event.records)
             case traffic.TrafficCounted():
                 self.reported_us = max(self.reported_us, event.at_us - _LOG_INTERVAL_US)
             case traffic.StderrLogged():
+                self._evidence.stderr.missing_count += event.skipped
                 for line in event.lines:
-                    self._builder.protocols.explainer.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
+                    self._evidence.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
             case traffic.RunChecked():
-                # The witness belongs to the workload's check, which need not be the first one that failed.
-                witnesses = dict.fromkeys((self.opened.workload, _LIN_KV_CHECK), event.witness)
-                self._builder.protocols.explainer.witness_by_check = witnesses
+                self._evidence.result = event
             case CheckStatusChanged(state="violated"):
                 self.violation = self.violation or RecordedViolation(event.check_name, event.evidence, event.at_us)
                 self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))

@@ -13,10 +13,11 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands.command import BaseCommand
+from cluster.commands.dialect import Dialect
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster, resolve
-from cluster.commands.targets import Targets, format_targets
+from cluster.commands.targets import CLIENT_NAME_PATTERN, Targets, format_targets, is_client_name
 from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_NONE,
@@ -27,6 +28,7 @@ from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
 
 ANY_TYPE = "*"
+ANY_CLIENT = "clients"
 
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
@@ -47,6 +49,8 @@ class Finish(BaseCommand, frozen=True):
 class MessageRule(BaseCommand, frozen=True):
     """Matches messages by the body's type, the sender and the receiver. Empty `senders` or `receivers` match any node.
 
+    Besides nodes and roles, they can name a client (`c10`) or `ANY_CLIENT`.
+
     The rule ends after `times` matches, or never if that is 0.
     """
 
@@ -59,7 +63,9 @@ class MessageRule(BaseCommand, frozen=True):
         return (self.senders, self.receivers)
 
     def resolved(self, roster: Roster) -> Self:
-        return replace(self, senders=resolve(self.senders, roster), receivers=resolve(self.receivers, roster))
+        return replace(
+            self, senders=_resolve_ends(self.senders, roster), receivers=_resolve_ends(self.receivers, roster)
+        )
 
     @property
     def pattern_text(self) -> str:
@@ -71,6 +77,12 @@ class MessageRule(BaseCommand, frozen=True):
         if self.times:
             words += ["times", str(self.times)]
         return " ".join(words)
+
+
+def _resolve_ends(targets: Targets, roster: Roster) -> Targets:
+    """Resolve the nodes and roles in `targets`. Clients come and go, so any client name is accepted."""
+    clients = tuple(name for name in targets if name == ANY_CLIENT or is_client_name(name))
+    return (*resolve(tuple(name for name in targets if name not in clients), roster), *clients)
 
 
 class Hold(MessageRule, frozen=True):
@@ -194,6 +206,7 @@ def _parse_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
         return line.end_with(ClearRules(line.verb.text))
     if line.words[0].key not in _RULE_KEYWORDS:
         rule = replace(rule, type=line.words.pop(0).text)
+    line.dialect = _with_clients(line.dialect)
     while line.words:
         word = line.words.pop(0)
         if word.key == "from":
@@ -205,6 +218,15 @@ def _parse_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
         else:
             raise invalid_word(word, "'from', 'to' or 'times'", _RULE_KEYWORDS)
     return rule
+
+
+def _with_clients(dialect: Dialect) -> Dialect:
+    return replace(
+        dialect,
+        target_pattern=re.compile(rf"(?:{CLIENT_NAME_PATTERN}|{ANY_CLIENT})\Z|{dialect.target_pattern.pattern}"),
+        target_noun_with_examples=f"a client (c1, {ANY_CLIENT}), {dialect.target_noun_with_examples}",
+        suggested_targets=(*dialect.suggested_targets, ANY_CLIENT),
+    )
 
 
 def _parse_count(word: Word) -> int:

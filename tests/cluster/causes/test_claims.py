@@ -13,7 +13,7 @@ from cluster.causes import claims
 from cluster.causes.detector import suspicions
 from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.own.claims import FaultDropped, NodeObserved
+from cluster.causes.own import claims as own_claims
 from cluster.causes.patterns import MESSAGE, ROLE_OR_LEADER_CHANGE, event_types
 from cluster.causes.raft import commitment, configurations, entry_claims, replication
 from cluster.causes.reasons import render_reasons
@@ -32,8 +32,11 @@ def claim_types(base):
         yield from claim_types(kind)
 
 
-# Only user-supplied nodes give rise to these claims, so the simulator cannot verify them. See own/test_run.py.
-OWN_CLAIM_TYPES = (claims.ChainCutOff, FaultDropped, NodeObserved)
+# Only user-supplied nodes give rise to these claims, so the simulator cannot verify them. See the tests in own/.
+OWN_CLAIM_TYPES = (
+    claims.ChainCutOff,
+    *(kind for kind in claim_types(claims.Claim) if kind.__module__ == own_claims.__name__),
+)
 CLAIM_TYPES = tuple(kind for kind in claim_types(claims.Claim) if kind not in OWN_CLAIM_TYPES)
 WITH_BUGS = (
     Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",)),

@@ -55,7 +55,7 @@ class DebugRun:
         self._blame = BlameWorker()
         self.on_change: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(
-            description=source, command=source if notice else "", output_lines=(notice,) if notice else ()
+            description=source, command=source if notice else "", output_lines=tuple(notice.splitlines())
         )
         self.initial_step = debugger.step  # initially selected step
         self._update_view(branches=self._build_branches(), current_name=debugger.run.name)

@@ -71,8 +71,9 @@ def test_witness_is_listed_only_for_the_violation_of_the_workload_check(checks):
     debugger = ReadOnlyDebugger(lab.run(), lambda name, data: None)
     for check in checks:
         debugger.execute("to violation")
-        violated, *witness = (reason.claim for reason in debugger.execute("why violation").reasons)
+        violated, *rest = (reason.claim for reason in debugger.execute("why violation").reasons)
         assert violated.invariant == check
+        witness = [claim for claim in rest if isinstance(claim, claims.ProofItem)]
         assert [claim.observation for claim in witness] == ([] if check == "protocol" else ["n1 never read 17"])
 
 

@@ -63,12 +63,18 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
 
 def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return an entry for each cause, as (step number, text)."""
-    return [(f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ", reason.text) for reason in causality.why_entries(view, ui)]
+    reasons = causality.why_entries(view, ui)
+    return [_build_entry(reason.text, f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ") for reason in reasons]
 
 
 def _output_entries(view: DebugView) -> list[tuple[str, str]]:
     """Return an entry for each output line, as (indentation, text)."""
-    return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.output_lines]
+    return [_build_entry(text) for text in view.output_lines]
+
+
+def _build_entry(text: str, prefix: str = "") -> tuple[str, str]:
+    """Move the indentation of `text` to the end of `prefix`, so that wrapped lines are indented too."""
+    return prefix + " " * (len(text) - len(text.lstrip())), text.strip()
 
 
 def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) -> list[Row]:

@@ -137,7 +137,9 @@ def _create_run_from_view(view: ClusterView) -> ObservedRun:
     events += view.checks.values()
     events += [traffic.StderrLogged(view.now_us, lines) for lines in view.traffic.stderr.values()]
     records = {**view.traffic.messages, **view.traffic.held}
-    events.append(traffic.MessagesLogged(view.traffic.counts.at_us, tuple(records.values())))
+    events.append(
+        traffic.MessagesLogged(view.traffic.counts.at_us, tuple(records.values()), view.traffic.messages_skipped)
+    )
     for event in (*events, *filter(None, [view.traffic.result])):
         run.add_event(event)
     return run

@@ -129,7 +129,7 @@ def _stderr_rows(trace: RunTrace, time_us_by_node: dict[str, Micros], width: int
     delivery.
     """
     assert isinstance(trace.protocols, ObservedProtocols), "this pane shows only observed traces"
-    stderr = trace.protocols.explainer.stderr
+    stderr = trace.protocols.explainer.evidence.stderr
     lines = [
         line
         for node, at_us in time_us_by_node.items()

@@ -1,0 +1,53 @@
+"""What a run of user-supplied nodes reports besides its trace: stderr output, the witness, and what was not logged."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from dataclasses import dataclass, field
+from operator import attrgetter
+from typing import Final
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.traffic import RunChecked, StderrLine
+
+STDERR_LINES_MAX: Final = 20_000  # per node
+_at_us = attrgetter("at_us")
+
+
+class StderrIndex:
+    """The lines that the nodes wrote to stderr. Their timestamps count from the start of the trace.
+
+    Attributes:
+        missing_count: The number of lines that were above the rate limit, or were discarded to bound memory.
+    """
+
+    def __init__(self) -> None:
+        self._lines: dict[NodeId, list[StderrLine]] = {}
+        self.missing_count = 0
+
+    def add(self, line: StderrLine) -> None:
+        lines = self._lines.setdefault(line.node, [])
+        lines.append(line)
+        if len(lines) > STDERR_LINES_MAX:
+            self._lines[line.node] = lines[STDERR_LINES_MAX // 2 :]
+            self.missing_count += STDERR_LINES_MAX // 2
+
+    def between(self, node: NodeId, since_us: Micros, until_us: Micros) -> list[StderrLine]:
+        lines = self._lines.get(node, [])
+        return lines[bisect_left(lines, since_us, key=_at_us) : bisect_right(lines, until_us, key=_at_us)]
+
+
+@dataclass(slots=True)
+class Evidence:
+    """The data with which `why` explains a violation, in addition to the trace.
+
+    Attributes:
+        workload: The name of the run's workload.
+        result: The result of the final checks, which has the witness. None until they have run.
+        unlogged_count: The number of messages above the rate limit of the router's log.
+    """
+
+    stderr: StderrIndex = field(default_factory=StderrIndex)
+    workload: str = ""
+    result: RunChecked | None = None
+    unlogged_count: int = 0

@@ -1,0 +1,45 @@
+"""Finds the messages of a witness in a recording from a release that stored the witness only as text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from cluster.causes.own.exchanges import record_of
+from cluster.causes.trace import RunTrace
+from cluster.core.types import SECOND
+from cluster.telemetry.traffic import ALL_CLIENTS, CitedOperation, MessageRecord
+from cluster.telemetry.turns import SentMessage
+
+# The released forms are "T1  3.052 to 3.053 s, process 3 at n2, …" and "0.4321 to 0.4327 s: c2 wrote …".
+_OPERATION_ROW = re.compile(r"\s*(?:T\d+\s+)?(\d{1,9}\.(\d{3,4})) to \S+ s(?:, process |: c)(\d{1,9}) ")
+
+
+def cite_from_text(trace: RunTrace, witness: Sequence[str]) -> Iterator[CitedOperation]:
+    """Yield the operation of each row whose client and start time identify exactly one logged request.
+
+    A witness's times exclude freezes and a trace's times do not, so the rows after a freeze normally match no request.
+    """
+    sent = [message for turn in trace.turns for message in turn.sent]
+    requests = [message for message in sent if message.sender == ALL_CLIENTS]
+    for row, text in enumerate(witness):
+        if (parts := _OPERATION_ROW.match(text)) is None:
+            continue
+        client = f"c{parts[3]}"
+        precision_us = SECOND / 10 ** len(parts[2])
+        candidates = [
+            record_of(message)
+            for message in requests
+            if record_of(message).sender == client and abs(message.at_us - float(parts[1]) * SECOND) < precision_us
+        ]
+        if len(candidates) == 1:
+            request = candidates[0]
+            response_id = _find_response_id(request, sent)
+            yield CitedOperation(row, client, request.dest, request.id, response_id)
+
+
+def _find_response_id(request: MessageRecord, sent: Sequence[SentMessage]) -> int:
+    """Return the ID of the first message to the client between `request` and the client's next request, or 0."""
+    later = (record_of(message) for message in sent if message.number > request.id)
+    following = next((each for each in later if request.sender in (each.sender, each.dest)), None)
+    return following.id if following is not None and following.dest == request.sender else 0

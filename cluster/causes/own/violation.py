@@ -1,0 +1,155 @@
+"""Answers `why violation` for user-supplied nodes.
+
+The answer starts with the evidence of the violated check, such as the witness of a workload's check. It continues with
+the leader changes, crashes and drops that preceded it, and ends with what the logs are missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from cluster.causes.claim_builders import build_external_event_claim, build_turn_claim, group_losses
+from cluster.causes.claims import Claim, Omitted, TrafficLost
+from cluster.causes.explainer import ViolationQuery
+from cluster.causes.own.claims import AlsoViolated, EvidenceMissing, FaultDropped, LogGap, MessageRole
+from cluster.causes.own.evidence import Evidence
+from cluster.causes.own.exchanges import Period, cite_message, list_stderr
+from cluster.causes.own.rendering import find_leadership_change
+from cluster.causes.own.witness import explain_witness
+from cluster.causes.trace import RunTrace
+from cluster.causes.violations import list_violations
+from cluster.core.types import NodeId
+from cluster.telemetry.events import FaultBegan, ProcessChanged
+from cluster.telemetry.traffic import ALL_CLIENTS
+from cluster.telemetry.turns import LostMessage, Turn
+
+_LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
+_ELECTION_SAFETY_CHECK: Final = "election safety"
+_CLAIMS_PER_LIST_MAX: Final = 6
+_LAST_TURNS_LISTED: Final = 6
+_LAST_STDERR_LINES_LISTED: Final = 10  # enough for a short stack trace
+
+
+def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: ViolationQuery) -> list[Claim]:
+    """List the evidence and the possible causes of a violation."""
+    # A violated check is reported again whenever its counts change. The causes precede the first report.
+    first_steps = {event.check_name: step for step, event in reversed(list_violations(trace))}
+    step = first_steps.pop(violation.invariant, violation.step)
+    node = violation.detail.nodes[0] if violation.detail.nodes else ""
+    claims: list[Claim] = []
+    period = Period(step, step)
+    if violation.invariant in (evidence.workload, _LIN_KV_CHECK):
+        if evidence.result is None:
+            claims = [EvidenceMissing(step, LogGap.NOT_CHECKED, 0)]
+        else:
+            claims, period = explain_witness(trace, evidence, violation.step)
+    elif violation.invariant == _ELECTION_SAFETY_CHECK:
+        claims = list(_explain_two_leaders(trace, evidence, node, step))
+    elif node:
+        claims = _list_last_actions(trace, evidence, node, step)
+    return [
+        *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
+        *claims,
+        *_shorten(_list_leader_changes(trace, period)),
+        *_shorten(_list_crashes(trace, period.last)),
+        *_shorten(_list_drops(trace, period)),
+        *_list_gaps(trace, evidence, step),
+    ]
+
+
+def _list_last_actions(trace: RunTrace, evidence: Evidence, node: NodeId, step: int) -> list[Claim]:
+    """List the last messages that `node` received and sent up to `step`, and its stderr at that time."""
+    turns = list(
+        islice((turn for turn in trace.turns_back_from(node, step) if turn.sender or turn.sent), _LAST_TURNS_LISTED)
+    )
+    claims: list[Claim] = []
+    for turn in reversed(turns):
+        message = trace.find_message(turn.sent[0].number if turn.sent else turn.trigger)
+        if message is not None:
+            claims.append(cite_message(trace, message, MessageRole.SENT if turn.sent else MessageRole.INCOMING))
+    period = Period(turns[-1].step if turns else 0, step)
+    return [*claims, *list_stderr(trace, evidence.stderr, node, period, _LAST_STDERR_LINES_LISTED)]
+
+
+def _explain_two_leaders(trace: RunTrace, evidence: Evidence, node: NodeId, step: int) -> Iterator[Claim]:
+    """Describe how `node` and the other leader of its term began to lead, and what each had last received."""
+    elections = [turn for turn in _find_role_turns(trace, Period(0, step)) if _term_won(turn) is not None]
+    second = next((turn for turn in reversed(elections) if turn.node == node), None)
+    if second is None:
+        return
+    for election in {turn.node: turn for turn in reversed(elections) if _term_won(turn) == _term_won(second)}.values():
+        yield build_turn_claim(trace, election)
+        # Each peer's last message to the new leader is probably its vote.
+        last_from_peer: dict[str, Turn] = {}
+        for turn in trace.turns_before(election):
+            if turn.sender and turn.sender != ALL_CLIENTS:
+                last_from_peer.setdefault(turn.sender, turn)
+        inputs = list(last_from_peer.values())[:_LAST_TURNS_LISTED]
+        messages = filter(None, (trace.find_message(turn.trigger) for turn in reversed(inputs)))
+        yield from (cite_message(trace, message, MessageRole.INCOMING) for message in messages)
+        period = Period(inputs[0].step if inputs else election.step, election.step)
+        yield from list_stderr(trace, evidence.stderr, election.node, period)
+
+
+def _find_role_turns(trace: RunTrace, period: Period) -> list[Turn]:
+    turns = (turn for turn in trace.changes_on_all_nodes("role") if period.first <= turn.step <= period.last)
+    return sorted(turns, key=lambda turn: turn.step)
+
+
+def _term_won(turn: Turn) -> int | None:
+    leadership = find_leadership_change(turn)
+    return leadership.term if leadership is not None and leadership.is_leader else None
+
+
+def _list_leader_changes(trace: RunTrace, period: Period) -> list[Claim]:
+    """List the nodes that began to lead during `period`, after the last one that did so before it."""
+    elections = [turn for turn in _find_role_turns(trace, Period(0, period.last)) if _term_won(turn) is not None]
+    earlier_count = sum(turn.step < period.first for turn in elections)
+    return [build_turn_claim(trace, turn) for turn in elections[max(0, earlier_count - 1) :]]
+
+
+def _list_crashes(trace: RunTrace, until_step: int) -> list[Claim]:
+    """List the process exits up to `until_step`, newest first."""
+    return [
+        build_external_event_claim(each)
+        for each in reversed(trace.events)
+        if each.step <= until_step and isinstance(each.event, ProcessChanged) and each.event.state == "down"
+    ]
+
+
+def _list_drops(trace: RunTrace, period: Period) -> list[Claim]:
+    """List the drops up to the end of `period`, by fault or else by link. Those nearest to its start come first."""
+    by_fault: dict[int, list[LostMessage]] = {}
+    by_link: dict[tuple[str, str], list[LostMessage]] = {}
+    for lost in trace.losses:
+        message = trace.find_message(lost.number)
+        if lost.step > period.last or message is None:
+            continue
+        if lost.fault:
+            by_fault.setdefault(lost.fault, []).append(lost)
+        else:
+            by_link.setdefault((message.sent.sender, message.sent.receiver), []).append(lost)
+    commands = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
+    claims: list[Claim] = [
+        FaultDropped(lost[0].step, fault, commands.get(fault, "unknown"), len(lost), lost[0].number)
+        for fault, lost in by_fault.items()
+    ]
+    for (sender, receiver), lost_on_link in by_link.items():
+        claims += [TrafficLost(step, sender, receiver, losses) for step, losses in group_losses(trace, lost_on_link)]
+    return sorted(claims, key=lambda claim: abs(claim.step - period.first))
+
+
+def _shorten(claims: list[Claim]) -> list[Claim]:
+    omitted = tuple(claims[_CLAIMS_PER_LIST_MAX:])
+    return [*claims[:_CLAIMS_PER_LIST_MAX], Omitted(omitted[0].step, omitted)] if omitted else claims
+
+
+def _list_gaps(trace: RunTrace, evidence: Evidence, step: int) -> Iterator[Claim]:
+    if trace.first_step:
+        yield EvidenceMissing(step, LogGap.DISCARDED, trace.first_step)
+    if evidence.unlogged_count:
+        yield EvidenceMissing(step, LogGap.RATE_LIMIT, evidence.unlogged_count)
+    if evidence.stderr.missing_count:
+        yield EvidenceMissing(step, LogGap.STDERR_LIMIT, evidence.stderr.missing_count)
