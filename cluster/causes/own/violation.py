@@ -52,7 +52,7 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
     return [
         *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
         *claims,
-        *_shorten(_list_leader_changes(trace, period)),
+        *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in claims]),
         *_shorten(_list_crashes(trace, period.last)),
         *_shorten(_list_drops(trace, period)),
         *_list_gaps(trace, evidence, step),
@@ -79,7 +79,7 @@ def _explain_two_leaders(trace: RunTrace, evidence: Evidence, node: NodeId, step
     second = next((turn for turn in reversed(elections) if turn.node == node), None)
     if second is None:
         return
-    for election in {turn.node: turn for turn in reversed(elections) if _term_won(turn) == _term_won(second)}.values():
+    for election in [turn for turn in elections if _term_won(turn) == _term_won(second)]:
         yield build_turn_claim(trace, election)
         # Each peer's last message to the new leader is probably its vote.
         last_from_peer: dict[str, Turn] = {}

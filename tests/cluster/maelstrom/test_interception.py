@@ -11,6 +11,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
 from cluster.maelstrom.control import BreakpointHit
 from tests.cluster.maelstrom.harness import Harness
+from tests.cluster.router.tiny_node import Node
 
 
 def types(lab, node="n1"):
@@ -130,3 +131,25 @@ def test_built_in_lab_rejects_the_own_dialect(text):
     parse(text, USER_NODE_LAB)
     with pytest.raises(UsageError):
         parse(text)
+
+
+@pytest.mark.parametrize(
+    ("rule", "held"),
+    [
+        ("hold * from c2", {("c2", "n1")}),
+        ("hold * to C1,c3", {("n0", "c1"), ("n2", "c3")}),
+        ("hold * from clients to n0", {("c1", "n0")}),
+        ("break on * from n0,c2 to n1", {("c2", "n1")}),
+    ],
+)
+def test_rule_names_clients(rule, held):
+    lab = Harness(lambda: Node(is_local=True).receive)
+    assert lab.command(rule).is_ok
+    lab.engine.set_rate(100)
+    lab.run(500 * MS)
+    assert {(message.sender, message.dest) for message in lab.engine.network.held.values()} == held
+
+
+def test_only_rules_accept_a_client_as_a_target():
+    with pytest.raises(UsageError, match="c2"):
+        parse("crash c2", USER_NODE_LAB)

@@ -7,12 +7,12 @@ import json
 from msgspec.structs import replace
 
 from cluster.causes.own.run import ObservedRun
-from cluster.core.types import MS
+from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED, MessageRecord
+from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED, CitedOperation, MessageRecord
 from cluster.telemetry.view import EMPTY
 
 NODES = ("n0", "n1", "n2")
@@ -96,4 +96,32 @@ def lost_broadcast():
     lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
     lab.add(traffic.RunChecked(lab.tick(), witness=("n1 never read 17",)))
     lab.add(traffic.PhaseChanged(lab.tick(), traffic.PHASE_FINISHED))
+    return lab
+
+
+def minority_write():
+    """n0 acknowledges a write (m1) although only n1 received it. n2 then reads (m12) without it."""
+    lab = SampleLab()
+    lab.events[0] = replace(lab.events[0], workload="lin-kv")
+    lab.stderr("n0", "long before")
+    lab.tick(SECOND)
+    lab.partition()
+    write = lab.send("c1", "n0", {"type": "write", "key": 7, "value": 45, "msg_id": 1})
+    for _ in range(5):
+        lab.send("n0", "n2", {"type": "append", "entries": [[7, 45]]}, MESSAGE_DROPPED, reason="partition", fault=1)
+    lab.send("n0", "n1", {"type": "append", "entries": [[7, 45]]})
+    lab.send("n1", "n0", {"type": "append_ok"})
+    lab.stderr("n0", "committing with 1 vote")
+    acknowledged = lab.send("n0", "c1", {"type": "write_ok", "in_reply_to": 1})
+    lab.send("n1", "n2", {"type": "append", "entries": [[7, 450]]})
+    lab.send("n1", "n2", {"type": "append", "entries": [[8, 45]]})
+    read = lab.send("c2", "n2", {"type": "read", "key": 7, "msg_id": 1})
+    stale = lab.send("n2", "c2", {"type": "read_ok", "value": 3, "in_reply_to": 1})
+    lab.send("n1", "n2", {"type": "append", "entries": [[7, 45]]})  # too late
+    lab.send("n0", "n1", {"type": "append"}, MESSAGE_DROPPED, reason="partition", fault=1)
+    lab.add(e.CheckStatusChanged(lab.tick(), "linearizable", "violated", "stale read", 2))
+    operations = (CitedOperation(0, "c1", "n0", write, acknowledged), CitedOperation(1, "c2", "n2", read, stale))
+    rows = [(each, (lab.records[each.request_id].sent_us - lab.events[0].at_us) / SECOND) for each in operations]
+    witness = tuple(f"{began_s:.4f} to … s: {each.client} ran on {each.node}" for each, began_s in rows)
+    lab.add(traffic.RunChecked(lab.tick(), witness=witness, cited=operations))
     return lab

@@ -12,7 +12,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
-from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast
+from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
 from tui.app import FaultlineApp
@@ -129,6 +129,20 @@ async def test_lost_value_is_found_and_traced_to_the_partition():
         assert "partition n0 | n1,n2" in user.text("narrator")
         await user.press("h", "r", "E")
         assert (user.session.submitted, user.app.store.ui.prompt) == ([], None)
+
+
+async def test_row_of_an_explained_violation_selects_its_message():
+    lab = minority_write()
+    lab.add(e.LabClosed(lab.tick(), clean=True, reason="done"))
+    async with dashboard(lab.view, observer=True) as user:
+        await user.press("4")
+        await user.until(lambda: user.app.store.mode_view(DebugView).branch.rows)
+        await user.press("end", "w")
+        await user.until(lambda: "m1 c1 → n0" in user.text("debugger_why"))
+        await user.press("down", "enter")
+        assert user.selected == 1
+        await user.press("w", "down", "down", "down", "enter")
+        assert user.selected == 2
 
 
 async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():

@@ -1,0 +1,216 @@
+"""`why violation` for user-supplied nodes, checked against the raw events of the run."""
+
+from __future__ import annotations
+
+import json
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from cluster.causes.debugger import ReadOnlyDebugger
+from cluster.causes.own import evidence
+from cluster.causes.own.run import ObservedRun
+from cluster.core.types import MS, SECOND
+from cluster.maelstrom import message_log
+from cluster.maelstrom.workloads import WORKLOADS
+from cluster.supervisor.own.history_checks import create_history_check
+from cluster.telemetry import events as e
+from cluster.telemetry.traffic import MessagesLogged, RunChecked, StderrLogged
+from cluster.telemetry.violations import ViolationDetail
+from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minority_write
+from tests.cluster.causes.own.verifier import RawRun
+from tests.cluster.maelstrom.harness import Harness, reply
+from tests.cluster.router.tiny_node import Node
+from tui.cli.export import _event_to_dict
+
+
+def explain(run, line="why violation"):
+    """Return the answer's claims as `--json` prints them."""
+    answer = ReadOnlyDebugger(run, lambda name, data: None).execute(line)
+    return [json.loads(msgspec.json.encode(reason.claim)) for reason in answer.reasons]
+
+
+def of_type(claims, name):
+    return [claim for claim in claims if claim["type"] == name]
+
+
+def cited(claims):
+    return [(claim["role"], claim["message"]["id"]) for claim in of_type(claims, "message_cited")]
+
+
+def verify(lab):
+    run = lab.run()
+    claims = explain(run)
+    events = json.loads(msgspec.json.encode([_event_to_dict(event) for event in lab.events]))
+    return claims, RawRun(events, run.at_us).verify(claims)
+
+
+def run_workload(workload, create_node, rate=100):
+    """Run the router and the checker, and return a `SampleLab` with their events."""
+    harness = Harness(create_node, workload=workload, latency_us=5 * MS)
+    harness.engine.set_rate(rate)
+    harness.run(2 * SECOND, MS)
+    assert harness.command("finish").is_ok
+    harness.run(100 * MS)
+    check = create_history_check(harness.options)
+    for line in harness.history:
+        check.feed(line)
+    result = check.finish()
+    assert result.status.state == "violated"
+    lab = SampleLab()
+    lab.now_us = harness.clock.machine_us
+    lab.events = [replace(lab.events[0], at_us=0, workload=workload), *harness.of_type(MessagesLogged)]
+    lab.add(e.CheckStatusChanged(lab.tick(), check.name, "violated", result.status.evidence, 1))
+    lab.add(RunChecked(lab.tick(), witness=result.witness, cited=result.cited))
+    return lab
+
+
+def unreplicated(workload):
+    if workload == "echo":
+        return lambda: lambda message: reply(message, echo="other")
+    return lambda: Node(is_local=True, is_set=workload == "g-set").receive
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_each_witness_operation_is_listed_with_its_request_and_response(workload):
+    lab = run_workload(workload, unreplicated(workload))
+    claims, _ = verify(lab)
+    rows = of_type(claims, "witnessed")
+    assert [row["observation"] for row in rows] == [text.strip() for text in lab.events[-1].witness]
+    operations = [row for row in rows if "client" in row]
+    assert operations
+    assert [row for row in rows if " s, m" in row["observation"]] == operations
+    for row in operations:
+        assert {("request", row["request"]), ("response", row["response"])} <= set(cited(claims))
+        assert f"m{row['request']} and m{row['response']}" in row["observation"]
+
+
+def test_forwarded_request_is_followed_to_the_node_that_executed_it():
+    def create_forgetful_node():
+        node = Node()
+        node.store.write = lambda body: None
+        return node.receive
+
+    claims, _ = verify(run_workload("lin-kv", create_forgetful_node))
+    requests = [claim["message"] for claim in of_type(claims, "message_cited") if claim["role"] == "request"]
+    forwarded = [claim["message"] for claim in of_type(claims, "message_cited") if claim["role"] == "forwarded"]
+    assert [each["receiver"] for each in forwarded] == ["n0" for each in requests if each["receiver"] != "n0"] != []
+
+
+def test_messages_above_the_rate_limit_are_reported_as_missing(monkeypatch):
+    monkeypatch.setattr(message_log, "RECORDS_PER_S_MAX", 7)
+    lab = run_workload("unique-ids", unreplicated("unique-ids"))
+    claims = explain(lab.run())
+    logged = [event for event in lab.events if isinstance(event, MessagesLogged)]
+    wanted = {number for each in lab.events[-1].cited for number in (each.request_id, each.response_id)}
+    unlogged = wanted - {record.id for event in logged for record in event.records}
+    missing = {claim["message"]: claim["gap"] for claim in of_type(claims, "message_missing")}
+    assert missing == dict.fromkeys(unlogged, "rate-limit") != {}
+    assert (claims[-1]["gap"], claims[-1]["count"]) == ("rate-limit", sum(event.skipped for event in logged))
+
+
+def test_write_is_listed_with_the_traffic_the_losses_and_the_stderr_of_its_node():
+    claims, _ = verify(minority_write())
+    assert of_type(claims, "node_received")[0]["senders"] == [["n1", 1]]
+    assert [claim["losses"]["messages"] for claim in of_type(claims, "node_losses")] == [[2, 3, 4, 5, 6]]
+    assert [number for role, number in cited(claims) if role == "carrier"] == [2, 3, 4]
+    assert of_type(claims, "carriers_lost")[0]["messages"] == [5, 6]
+    assert [(claim["node"], claim["values"]) for claim in of_type(claims, "value_not_received")] == [
+        ("n2", ["7", "45"])
+    ]
+    assert [claim["text"] for claim in of_type(claims, "stderr_written")] == ["committing with 1 vote"]
+    assert [claim["count"] for claim in of_type(claims, "fault_dropped")] == [5]  # not the drop after the read
+
+
+def test_value_that_reached_the_reading_node_is_listed_with_its_message():
+    lab = minority_write()
+    index = next(index for index, event in enumerate(lab.events) if getattr(event, "records", ()) == (lab.records[11],))
+    lab.events[index] = replace(lab.events[index], records=(replace(lab.records[11], body='{"kv": {"7": 45}}'),))
+    claims, _ = verify(lab)
+    assert ("carrier", 11) in cited(claims)
+    assert not of_type(claims, "value_not_received")
+
+
+@pytest.mark.parametrize("line", ["why", "why {step}"])
+def test_step_of_a_violation_is_explained_as_the_violation(line):
+    run = minority_write().run()
+    debugger = ReadOnlyDebugger(run, lambda name, data: None)
+    debugger.execute("to violation")
+    assert debugger.execute(line.format(step=debugger.step)).text == debugger.execute("why violation").text
+
+
+def test_witness_without_message_ids_is_linked_by_client_and_time():
+    lab = minority_write()
+    linked = explain(lab.run())
+    lab.events[-1] = replace(lab.events[-1], cited=())
+    assert explain(lab.run()) == linked
+
+
+def test_witness_is_announced_until_the_final_checks_have_run():
+    lab = minority_write()
+    lab.events.pop()
+    assert [claim["gap"] for claim in of_type(explain(lab.run()), "evidence_missing")] == ["not-checked"]
+
+
+def test_discarded_messages_and_stderr_lines_are_reported(monkeypatch):
+    monkeypatch.setattr(evidence, "STDERR_LINES_MAX", 4)
+    lab = minority_write()
+    verdict = lab.events[-2:]
+    del lab.events[-2:]
+    for _ in range(30):
+        lab.send("n1", "n2", {"type": "heartbeat"})
+    for _ in range(3):
+        lab.stderr("n0", "noise")
+    lab.add(StderrLogged(lab.tick(), (), skipped=10))
+    lab.events += [replace(event, at_us=lab.tick()) for event in verdict]
+    run = ObservedRun(lab.events[0], over=False, steps_max=40)
+    for event in lab.events[1:]:
+        run.add_event(event)
+        run.merge_until(event.at_us)
+    claims = explain(run)
+    missing = {claim["message"]: claim["gap"] for claim in of_type(claims, "message_missing")}
+    assert missing == dict.fromkeys((1, 9, 12, 13), "discarded")
+    gaps = {claim["gap"]: claim["count"] for claim in of_type(claims, "evidence_missing")}
+    assert gaps == {"discarded": run.trace.first_step, "stderr-limit": 12}
+
+
+def test_protocol_violation_lists_what_the_node_did_before_the_first_report():
+    lab = lost_broadcast()
+    request = lab.send("c1", "n1", {"type": "read", "msg_id": 19})
+    lab.send("n0", "n2", {"type": "gossip"})
+    lab.stderr("n1", "KeyError: 'messages'")
+    lab.add(e.ProcessChanged(lab.tick(), "n1", "down", 1, 1, "exited with status 1"))
+    for count in (7, 8):
+        lab.add(e.CheckStatusChanged(lab.tick(), "protocol", "violated", "n1 exited", count, ViolationDetail(("n1",))))
+        lab.send("n1", "n0", {"type": "gossip"})
+    run = lab.run()
+    claims = explain(run, f"why {run.trace.events[-1].step}")
+    assert cited(claims) == [("incoming", 2), ("incoming", request)]
+    assert [claim["text"] for claim in of_type(claims, "stderr_written")] == ["KeyError: 'messages'"]
+    assert [claim["node"] for claim in of_type(claims, "process_state_changed")] == ["n1"]
+    assert [claim["invariant"] for claim in of_type(claims, "also_violated")] == ["broadcast"]
+
+
+def test_two_leaders_are_listed_with_the_last_message_from_each_peer():
+    lab = SampleLab()
+    lab.elect("n1", 1)
+    lab.send("n1", "n0", {"type": "vote", "term": 1})
+    votes = []
+    for leader in ("n0", "n2"):
+        votes.append(lab.send("n1", leader, {"type": "vote", "term": 2}))
+        lab.send(leader, "n1", {"type": "append_entries", "term": 2})
+        lab.elect(leader, 2)
+    lab.add(e.CheckStatusChanged(lab.tick(), "election safety", "violated", "two leaders", 3, ViolationDetail(("n2",))))
+    claims, _ = verify(lab)
+    assert [claim["node"] for claim in of_type(claims, "handled")] == ["n0", "n2"]
+    assert cited(claims) == [("incoming", vote) for vote in votes]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "messages"),
+    [("from c1", [1]), ("to C2", [13]), ("from c1,c2 to n2", [12]), ("c2", [12, 13]), ("write_ok c2", [])],
+)
+def test_pattern_names_a_client(pattern, messages):
+    matches = ReadOnlyDebugger(minority_write().run(), lambda name, data: None).execute(f"find {pattern}").matches
+    assert [match.message_id for match in matches] == messages

@@ -1,0 +1,116 @@
+"""Checks the claims of `why violation` against the raw events of a run, in the form that `faultline export` prints."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+
+LOSS_REASONS = {"cut": "partition", "loss": "loss", "down": "down", "dropped": "manual", "overflow": "overflow"}
+
+
+class RawRun:
+    """`time_of_step` returns the time of one of the debugger's steps, in microseconds since the lab opened."""
+
+    def __init__(self, events, time_of_step):
+        self.time_of_step = time_of_step
+        self.opened_us = events[0]["at_us"]
+        self.records = {record["id"]: record for event in events for record in event.get("records", ())}
+        self.stderr = [line for event in events if event["event"] == "StderrLogged" for line in event["lines"]]
+
+    def verify(self, claims):
+        """Assert that each claim is true, and return how many of each type were checked."""
+        checked = Counter()
+        for claim in claims:
+            if (check := getattr(self, f"check_{claim['type']}", None)) is not None:
+                check(claim)
+                checked[claim["type"]] += 1
+        return checked
+
+    def check_witnessed(self, claim):
+        if "client" not in claim:
+            return
+        self.request = self.records[claim["request"]]
+        self.response = self.records.get(claim["response"])
+        assert self.request["sender"] == claim["client"]
+        began_s = float(re.search(r"(\d+\.\d+) to ", claim["observation"])[1])
+        assert abs(self.request["sent_us"] - self.opened_us - began_s * 1e6) < 1_000
+        assert re.search(rf"\b(c|process ){claim['client'][1:]}\b.* {self.request['dest']}\b", claim["observation"])
+        if self.response is not None:
+            assert self.response["dest"] == claim["client"]
+            reply_to = re.search(r'"in_reply_to": ?(\d+)', self.response["body"])
+            assert reply_to is None or int(reply_to[1]) == json.loads(self.request["body"])["msg_id"]
+
+    def check_message_cited(self, claim):
+        message = claim["message"]
+        record = self.records[message["id"]]
+        assert (message["sender"], message["receiver"]) == (record["sender"], record["dest"])
+        assert record["body"].startswith(message["body"].removesuffix("…"))
+        assert claim["is_delivered"] == (record["state"] == "delivered")
+        assert LOSS_REASONS.get(claim["cause"], "") == record["reason"]
+        assert record["reason"] != "partition" or claim["fault"] == record["fault"]
+        match claim["role"]:
+            case "request":
+                assert record is self.request
+            case "response":
+                assert record is self.response
+            case "forwarded":
+                assert record["sender"] == self.request["dest"]
+                assert without_id(record) == without_id(self.request)
+            case "carrier":
+                assert contains(record, claim["values"])
+                assert contains(self.request, claim["values"])
+
+    def internal(self):
+        return [each for each in self.records.values() if "c" not in (each["sender"][0], each["dest"][0])]
+
+    def check_node_received(self, claim):
+        arrived = [each for each in self.internal() if (each["dest"], each["state"]) == (claim["node"], "delivered")]
+        since_us, until_us = self.request["sent_us"], self.response["changed_us"]
+        # A message with the same timestamp as the request or the response may be on either side of it.
+        certain = Counter(each["sender"] for each in arrived if since_us < each["changed_us"] < until_us)
+        possible = Counter(each["sender"] for each in arrived if since_us <= each["changed_us"] <= until_us)
+        assert certain <= Counter(dict(map(tuple, claim["senders"]))) <= possible
+
+    def check_node_losses(self, claim):
+        lost = [self.records[number] for number in claim["losses"]["messages"]]
+        assert {each["reason"] for each in lost} == {LOSS_REASONS[claim["losses"]["cause"]]}
+        assert all(claim["node"] in (each["sender"], each["dest"]) for each in lost)
+        assert {each[end] for each in lost for end in ("sender", "dest")} == {claim["node"], *claim["peers"]}
+        assert all(self.request["sent_us"] <= each["sent_us"] <= self.response["changed_us"] for each in lost)
+
+    def check_carriers_lost(self, claim):
+        for record in map(self.records.get, claim["messages"]):
+            assert record["state"] == "dropped"
+            assert contains(record, claim["values"])
+
+    def check_value_not_received(self, claim):
+        assert contains(self.request, claim["values"])
+        until_us = self.opened_us + self.time_of_step(claim["step"])
+        assert not [
+            each
+            for each in self.internal()
+            if (each["dest"], each["state"]) == (claim["node"], "delivered")
+            and self.request["id"] < each["id"]
+            and each["changed_us"] < until_us
+            and contains(each, claim["values"])
+        ]
+
+    def check_stderr_written(self, claim):
+        assert {"at_us": self.opened_us + claim["at_us"], "node": claim["node"], "text": claim["text"]} in self.stderr
+
+    def check_fault_dropped(self, claim):
+        dropped = [
+            each for each in self.records.values() if (each["state"], each["fault"]) == ("dropped", claim["fault"])
+        ]
+        assert claim["message"] == min(dropped, key=lambda each: (each["changed_us"], each["id"]))["id"]
+        assert 0 < claim["count"] <= len(dropped)
+
+
+def without_id(record):
+    return {**json.loads(record["body"]), "msg_id": None}
+
+
+def contains(record, values):
+    words = re.findall(r"[\w.-]+", re.sub(r'"(msg_id|in_reply_to)": ?\d+', "", record["body"]))
+    return set(values) <= set(words)

@@ -1,0 +1,66 @@
+"""The command that `faultline own` prints for a violation, checked against `faultline export` of the same recording."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from cluster.session.recorded_trace import load_observed_run
+from cluster.session.recording import Recording
+from tests.cluster.causes.own.verifier import RawRun
+from tests.cluster.router import tiny_node
+from tests.e2e import cli_process
+
+pytestmark = pytest.mark.processes
+
+ROOT = Path(__file__).parents[2]
+GOSSIP = str(ROOT / "cluster/examples/gossip.py")
+RELEASED = ROOT / "tests/released/8989f0a1/recording-1-own.flt"
+
+
+def explain_recording(runtime, recording, arguments):
+    """Run the debugger, check its claims against the exported events, and return how many of each type it has."""
+    done = cli_process.faultline(runtime, *arguments, "--json")
+    assert done.returncode == 1, done.stderr
+    claims = [reason["claim"] for reason in json.loads(done.stdout)["answers"][0]["reasons"]]
+    events = list(map(json.loads, cli_process.faultline(runtime, "export", recording).stdout.splitlines()))
+    with closing(Recording(recording)) as opened:
+        return claims, RawRun(events, load_observed_run(opened).at_us).verify(claims)
+
+
+def explain_run(runtime, *arguments, script=""):
+    recording = str(runtime / "my run.flt")
+    options = ["--headless", "-n", "2", "--rate", "100", "--record", recording, *(["--script", "-"] if script else [])]
+    state = str(runtime / "state")
+    done = cli_process.faultline(
+        runtime, "own", *options, *arguments, stdin=script.encode(), within_s=90, XDG_STATE_HOME=state
+    )
+    assert done.returncode == 1, done.stderr
+    (command,) = [shlex.split(line) for line in done.stdout.splitlines() if line.startswith("explain")]
+    return explain_recording(runtime, recording, command[2:])
+
+
+def test_stale_read_is_explained_by_its_requests_and_responses(runtime):
+    claims, checked = explain_run(runtime, "--for", "1s", "--", sys.executable, tiny_node.__file__, "local")
+    operations = [claim for claim in claims if "client" in claim]
+    assert checked["message_cited"] == 2 * len(operations) > 0
+
+
+@pytest.mark.exhaustive
+def test_lost_value_is_explained_by_the_dropped_message_that_carried_it(runtime):
+    arguments = ("-w", "broadcast", "--for", "2s", "--", sys.executable, GOSSIP, "--no-retry")
+    claims, checked = explain_run(runtime, *arguments, script="at 0.5 partition n0 | n1 for 1s")
+    assert [claim["fault"] for claim in claims if claim.get("cause") == "cut"][:1] == [1]
+    assert checked["fault_dropped"] == 1
+
+
+def test_released_recording_is_explained_although_its_witness_has_no_message_ids(runtime):
+    recording = str(RELEASED)
+    claims, _ = explain_recording(runtime, recording, ["debug", recording, "--do", "why violation"])
+    cited = [(claim["step"], claim["message"]["id"]) for claim in claims if claim["type"] == "message_cited"]
+    assert cited == [(68, 33), (70, 34), (72, 35), (649, 325), (651, 326)]
