@@ -113,12 +113,12 @@ class RegisterChecker:
             if invoked_count < len(invocations) and invocations[invoked_count].invoked_at < operation.completed_at:
                 checker.replay_record("invoke", _to_register_op(invocations[invoked_count]))
                 invoked_count += 1
-                continue
-            completed_count += 1
-            checker.replay_record(operation.outcome, pending[operation.number])
-            if operation.completed_at in self._irrelevant_after:
-                self._drop_operations(self._irrelevant_after.pop(operation.completed_at))
-            if checker.verdict != OK:
+            else:
+                completed_count += 1
+                checker.replay_record(operation.outcome, pending[operation.number])
+                if operation.completed_at in self._irrelevant_after:
+                    self._drop_operations(self._irrelevant_after.pop(operation.completed_at))
+            if checker.verdict != OK:  # an invocation can also make the checker give up, by filling its buffer
                 self._drop_refuted_candidates()
                 break
         self.invocations_checked = invoked_count

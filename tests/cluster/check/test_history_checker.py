@@ -18,8 +18,10 @@ from cluster.check import (
     key_search,
     linearization_graph,
     register,
+    register_checker,
     violation_locator,
 )
+from cluster.check.bounds import Bounds
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.history_checker import HistoryResult, check_history
@@ -411,6 +413,16 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
         search_started += cases[0].uses_search
         assert cases[0].result.verdict == ("violated" if expected else "ok"), seed
     assert search_started > 20
+
+
+@pytest.mark.parametrize("records_max", [1, 2, 3])
+def test_search_takes_over_when_the_burst_buffer_fills(monkeypatch, records_max):
+    """The record that fills the buffer may be an invocation or a completion."""
+    monkeypatch.setattr(register, "CONFIGS_MAX", 0)
+    monkeypatch.setattr(register_checker, "_BOUNDS_OF_FINISHED_HISTORY", Bounds(buffered_records_max=records_max))
+    for seed in range(200):
+        lines = random_history(random.Random(seed), 10, 4, list("ab"))
+        assert bool(check_lines(lines).findings) != histories.linearizable(lines), seed
 
 
 def test_too_many_overlaps_give_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
