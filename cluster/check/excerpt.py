@@ -35,9 +35,6 @@ _BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `Bu
 _STEPS_PER_CHECK_MAX = 2_000  # the limit on the steps of one depth-first search
 _PRECEDING_OPERATIONS_KEPT = 200  # see `drop_older_operations`
 _MISSED_MUTATIONS_MAX = 8  # `prove_stale_read` tries at most this many candidates for the mutation that a read missed
-# An excerpt with at most this many indeterminate operations goes to `RegisterChecker` first. The depth-first search
-# runs only if that checker cannot decide.
-_INDETERMINATE_MAX = 8
 
 
 class Excerpt(msgspec.Struct, frozen=True):
@@ -148,8 +145,9 @@ class BudgetedChecker:
                 if excerpt.initial_values is None
                 else excerpt.initial_values
             )
-            # With many indeterminate operations, searching for one linearization beats tracking all configurations.
-            if not self.has_appends and sum(o.effective_by == NEVER for o in excerpt.operations) <= _INDETERMINATE_MAX:
+            # The depth-first search comes last: to refute an excerpt, it tries every subset of the indeterminate
+            # mutations, whereas `RegisterChecker` prunes the subsets that are dominated.
+            if not self.has_appends:
                 register_checker = RegisterChecker(excerpt.operations, initial_values)
                 register_checker.run_to_completion()
                 self.steps_left -= register_checker.steps // 10

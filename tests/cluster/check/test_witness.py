@@ -155,6 +155,16 @@ def test_witness_from_a_long_history_is_small(clients: int) -> None:
     assert found.operations[-1].operation.node == "n9"
 
 
+def test_witness_is_proven_among_many_unknown_outcomes():
+    """Each subset of the timed-out operations can precede the read, which is too many for a depth-first search."""
+    timeouts = "".join(f"{n} invoke c a a{n}\n{n + 50} invoke c a{n} a\n" for n in range(1, 13))
+    found = first_witness(
+        entries(history(f"0 invoke w b\n0 ok w b\n0 invoke w a\n0 ok w a\n{timeouts}0 invoke r\n0 ok r b"))
+    )
+    assert found.is_proven
+    assert found.operations[-1].possible_values is not None
+
+
 @pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))
 def test_witness_of_an_append_history_is_small(operations: int) -> None:
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(operations, 10, unknown=0.0)
