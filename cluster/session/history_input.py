@@ -14,8 +14,7 @@ from cluster.check.formats import detect_format, jsonl, parse_entries
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.line_limits import LineLimits
 from cluster.core.errors import UsageError
-from cluster.session.recording_format import HEADER_PREFIX
-from cluster.text.input_files import read_input, starts_with
+from cluster.text.input_files import RECORDING_MAGIC, read_input, starts_with
 from cluster.text.input_limits import HISTORY_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
 
@@ -83,10 +82,10 @@ def _read_entries(
     if Path(path).is_dir():
         inside = next((str(file) for name in _JEPSEN_HISTORY_FILES if (file := Path(path, name)).is_file()), "")
         raise UsageError(f"{path} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
-    if path != "-" and starts_with(path, HEADER_PREFIX):
+    if path != "-" and starts_with(path, RECORDING_MAGIC):
         return _read_recording(path, skipped, warn)
     data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check)
-    if data.startswith(HEADER_PREFIX):
+    if data.startswith(RECORDING_MAGIC):
         if path == "-" or not Path(path).is_file():
             raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
         raise UsageError(f"{path} is a compressed recording: decompress it first")

@@ -35,9 +35,10 @@ from cluster.telemetry.control import ControlMessage, EventBatch, HistoryBatch, 
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.legacy import upgrade_event
+from cluster.text.input_files import RECORDING_MAGIC
 
 VERSION: Final = 1
-HEADER_PREFIX: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
+HEADER_PREFIX: Final = RECORDING_MAGIC  # every recording begins with it, whatever its version
 CURRENT_HEADER: Final = HEADER_PREFIX + b"%d\n" % VERSION
 
 

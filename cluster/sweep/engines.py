@@ -10,19 +10,13 @@ Invariants:
 
 from __future__ import annotations
 
-import multiprocessing
-import os
-import signal
 from collections import deque
 from collections.abc import Callable, Iterator
-from concurrent.futures import ProcessPoolExecutor
-from concurrent.futures.process import BrokenProcessPool
-from threading import Thread
 from typing import Protocol
 
 import msgspec
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.runtime.process_pool import process_pool
 from cluster.sim.run import Outcome, run_whole_script
 from cluster.sim.setup import Setup
 
@@ -56,35 +50,10 @@ def process_pool_engine(jobs: int) -> Engine:
 
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         # Spawn rather than fork, because the caller may have threads.
-        context = multiprocessing.get_context("spawn")
-        others = set(multiprocessing.active_children())
-        with ProcessPoolExecutor(jobs, context, _initialize_worker) as pool:
-            try:
-                yield from map_in_order(chunks, lambda chunk: pool.submit(run_chunk, chunk), lambda: jobs)
-            except (KeyboardInterrupt, GeneratorExit):
-                # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
-                pool.shutdown(wait=False, cancel_futures=True)
-                for worker in set(multiprocessing.active_children()) - others:
-                    worker.terminate()
-                raise
-            except BrokenProcessPool as error:
-                raise EnvironmentFailed("a worker process was killed by an external signal") from error
+        with process_pool(jobs, "spawn") as pool:
+            yield from map_in_order(chunks, lambda chunk: pool.submit(run_chunk, chunk), lambda: jobs)
 
     return engine
-
-
-def _initialize_worker() -> None:
-    """Make a worker ignore Ctrl-C, which the parent handles, and exit when the parent does."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    Thread(target=_exit_with_parent, daemon=True).start()
-
-
-def _exit_with_parent() -> None:
-    """Exit when the parent process ends. A killed parent cannot stop its workers."""
-    parent = multiprocessing.parent_process()
-    assert parent is not None
-    parent.join()
-    os._exit(1)
 
 
 class PendingChunk(Protocol):

@@ -34,6 +34,7 @@ from cluster.text.input_limits import (
 )
 from cluster.text.plaintext import GZIP_MAGIC, TextDecodeError, decode_text
 
+RECORDING_MAGIC = b"FAULTLINE-RECORDING "  # defined here to recognize a recording without importing its decoder
 _CHUNK_BYTES = MIB
 _FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
 T = TypeVar("T")

@@ -131,11 +131,11 @@ class LazyCommandGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        from cluster.commands.words import did_you_mean
-
         if args and args[0] == "test" and not ctx.resilient_parsing:
             raise UsageError("the tests require a source checkout: clone the repository and run ./faultline test there")
         if args and args[0] not in self.HELP and not ctx.resilient_parsing:
+            from cluster.commands.words import did_you_mean
+
             raise UsageError(f"unknown command {args[0]!r}{did_you_mean(args[0], self.HELP)} (see faultline --help)")
         return super().resolve_command(ctx, args)
 

@@ -10,6 +10,7 @@ import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 import click
@@ -30,6 +31,7 @@ from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check
 from cluster.session.history_input import source_name
 from cluster.text.plaintext import mask_controls
 from tui.cli.check_progress import ProgressPrinter
+from tui.cli.check_workers import check_in_workers
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 
 EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
@@ -143,6 +145,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
     metavar="VALUE",
     help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
 )
+@click.option("--strict", is_flag=True, help="Treat warnings as failures: the verdict is then invalid.")
 @click.option(
     "--json",
     "as_json",
@@ -158,6 +161,7 @@ def command(
     as_json: bool,
     workload: str | None = None,
     consistency_models: str | None = None,
+    strict: bool = False,
 ) -> int:
     """Check client histories for consistency anomalies."""
     options = CheckOptions(
@@ -167,22 +171,25 @@ def command(
         UNSTATED if initial is None else parse_initial_value(initial),
         workload or (REGISTER_WORKLOAD if model else ""),
         () if consistency_models is None else consistency.parse_consistency(consistency_models),
+        strict,
     )
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH
     if len(histories) == 1:
-        code, report = _check_and_print(histories[0], options, as_json=as_json, is_one_of_several=False)
+        code, report = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False)
         if as_json:
             print(msgspec.json.encode(report).decode())
         return code
     codes: list[int] = []
     documents: list[dict[str, Any]] = []
-    for history in histories:
-        try:
-            code, report = _check_and_print(history, options, as_json=as_json, is_one_of_several=True)
-        except UsageError as error:
-            code = print_error(str(error), USAGE)
-            report = {"verdict": "malformed", "error": str(error)}
-        codes.append(code)
-        documents.append({"history": history, **report})
+    check = partial(_check_one_of_several, options=options, width=width, as_json=as_json)
+    # A longer search needs more memory than several workers should take at once, and needs a progress line.
+    with check_in_workers(check, histories if steps <= STEPS_MAX else ()) as result_of:
+        for history in histories:
+            code, report = result_of(history)
+            if code == USAGE:
+                print_error(report["error"], USAGE)
+            codes.append(code)
+            documents.append({"history": history, **report})
     worst = next(code for code in _EXIT_CODES_WORST_FIRST if code in codes)
     if as_json:
         print(
@@ -191,8 +198,16 @@ def command(
     return worst
 
 
+def _check_one_of_several(history: str, options: CheckOptions, width: int, as_json: bool) -> tuple[int, dict[str, Any]]:
+    """Like `_check_and_print`, but return the error of a malformed history in the report."""
+    try:
+        return _check_and_print(history, options, width, as_json=as_json, is_one_of_several=True)
+    except UsageError as error:
+        return USAGE, {"verdict": "malformed", "error": str(error)}
+
+
 def _check_and_print(
-    history: str, options: CheckOptions, *, as_json: bool, is_one_of_several: bool
+    history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool
 ) -> tuple[int, dict[str, Any]]:
     """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
 
@@ -208,7 +223,7 @@ def _check_and_print(
     with translate_errors(source):
         if as_json:
             return code, _build_json_report(report)
-        _print_report(source, report, is_one_of_several=is_one_of_several)
+        _print_report(source, report, width, is_one_of_several=is_one_of_several)
     return code, {}
 
 
@@ -218,14 +233,14 @@ def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any
     return build_json_report(report.operations, report.result, report.build_witnesses(), report.elapsed_ms)
 
 
-def _print_report(source: str, report: RegisterReport | WorkloadReport, *, is_one_of_several: bool) -> None:
+def _print_report(source: str, report: RegisterReport | WorkloadReport, width: int, *, is_one_of_several: bool) -> None:
     """Print the report. For a linearizability check, print the verdict first, as building a witness can be slow."""
     if isinstance(report, WorkloadReport):
-        lines = report.format_lines(source, _report_width())
+        lines = report.format_lines(source, width)
     else:
         operations, result, elapsed_ms = report
         _print_lines([format_verdict(source, operations, result, elapsed_ms)])
-        lines = format_details(operations, result, report.build_witnesses(), _report_width(), is_one_of_several)
+        lines = format_details(operations, result, report.build_witnesses(), width, is_one_of_several)
     _print_lines([*lines, ""] if lines and is_one_of_several else lines)
 
 
@@ -253,7 +268,3 @@ class _CommandLineObserver(ProgressPrinter):
 
 def _print_lines(lines: list[str]) -> None:
     print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
-
-
-def _report_width() -> int:
-    return shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH

@@ -19,6 +19,11 @@ def describe_system() -> str:
     return f"{system.sysname} {system.release} {system.machine}"
 
 
+def usable_core_count() -> int:
+    """Return the number of cores that this process may run on. macOS has no CPU affinity, so there all count."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
 def cpu_model() -> str:
     """Return the CPU's model name, or its architecture where the name is not available."""
     with suppress(OSError):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.check.excerpt import BudgetedChecker
 from cluster.check.formats import read
@@ -155,14 +156,13 @@ def test_witness_from_a_long_history_is_small(clients: int) -> None:
     assert found.operations[-1].operation.node == "n9"
 
 
-def test_witness_is_proven_among_many_unknown_outcomes():
-    """Each subset of the timed-out operations can precede the read, which is too many for a depth-first search."""
-    timeouts = "".join(f"{n} invoke c a a{n}\n{n + 50} invoke c a{n} a\n" for n in range(1, 13))
-    found = first_witness(
-        entries(history(f"0 invoke w b\n0 ok w b\n0 invoke w a\n0 ok w a\n{timeouts}0 invoke r\n0 ok r b"))
-    )
-    assert found.is_proven
-    assert found.operations[-1].possible_values is not None
+@pytest.mark.parametrize("seed", range(8))
+def test_witness_is_proven_among_many_unknown_outcomes(seed):
+    lines = CorrectRegisters(seed, 5, 1, unknown=0.3).run(300)
+    reads = [n for n, line in enumerate(lines) if line.kind == "ok" and line.f == "read"]
+    lines[reads[-1]] = replace(lines[reads[-1]], value=lines[reads[-20]].value)
+    found = first_witness(entries(lines))
+    assert (found.is_proven, proves(found)) == (True, True)
 
 
 @pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))

@@ -83,6 +83,12 @@ def test_warnings_leave_the_history_linearizable(tmp_path, capsys, error, is_ref
     assert {warning["name"]: warning["details"] for warning in report["warnings"]} == expected
 
 
+def test_strict_fails_only_with_warnings(tmp_path, capsys):
+    assert check(tmp_path, REFUSED.replace("ERROR", "nil"), "--strict") == 1
+    assert ": INVALID  (" in capsys.readouterr().out
+    assert check(tmp_path, GOOD, "--strict") == 0
+
+
 def test_warnings_are_printed(tmp_path, capsys):
     assert check(tmp_path, REFUSED.replace("ERROR", ":precondition-failed")) == 0
     out = " ".join(capsys.readouterr().out.split())

@@ -1,0 +1,52 @@
+"""A pool of worker processes for CPU-bound tasks.
+
+Invariant: no worker outlives the pool's `with` block or the parent process, even after Ctrl-C or `kill -9`.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures.process import BrokenProcessPool
+from contextlib import contextmanager
+from threading import Thread
+from typing import Literal
+
+from cluster.core.errors import EnvironmentFailed
+
+
+@contextmanager
+def process_pool(jobs: int, start_method: Literal["spawn", "fork"]) -> Iterator[ProcessPoolExecutor]:
+    """Provide a pool of `jobs` workers. Raise `EnvironmentFailed` if a worker is killed.
+
+    Forked workers need not import anything again, but forking is safe only if the caller has no threads.
+    """
+    others = set(multiprocessing.active_children())
+    with ProcessPoolExecutor(jobs, multiprocessing.get_context(start_method), _initialize_worker) as pool:
+        try:
+            yield pool
+        except BrokenProcessPool as error:
+            raise EnvironmentFailed("a worker process was killed by an external signal") from error
+        except BaseException:
+            # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
+            pool.shutdown(wait=False, cancel_futures=True)
+            for worker in set(multiprocessing.active_children()) - others:
+                worker.terminate()
+            raise
+
+
+def _initialize_worker() -> None:
+    """Make a worker ignore Ctrl-C, which the parent handles, and exit when the parent does."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    Thread(target=_exit_with_parent, daemon=True).start()
+
+
+def _exit_with_parent() -> None:
+    """Exit when the parent process ends. A killed parent cannot stop its workers."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
