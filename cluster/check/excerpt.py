@@ -35,6 +35,8 @@ _BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `Bu
 _STEPS_PER_CHECK_MAX = 2_000  # the limit on the steps of one depth-first search
 _PRECEDING_OPERATIONS_KEPT = 200  # see `drop_older_operations`
 _MISSED_MUTATIONS_MAX = 8  # `prove_stale_read` tries at most this many candidates for the mutation that a read missed
+_INDETERMINATE_MAX = 8  # with more indeterminate operations, a short search runs before `RegisterChecker`
+_SHORT_SEARCH_STEPS_PER_OPERATION = 2
 
 
 class Excerpt(msgspec.Struct, frozen=True):
@@ -145,14 +147,9 @@ class BudgetedChecker:
                 if excerpt.initial_values is None
                 else excerpt.initial_values
             )
-            # The depth-first search comes last: to refute an excerpt, it tries every subset of the indeterminate
-            # mutations, whereas `RegisterChecker` prunes the subsets that are dominated.
-            if not self.has_appends:
-                register_checker = RegisterChecker(excerpt.operations, initial_values)
-                register_checker.run_to_completion()
-                self.steps_left -= register_checker.steps // 10
-                if register_checker.verdict != UNKNOWN:
-                    return register_checker.verdict == OK
+            result = None if self.has_appends else self._check_register(excerpt.operations, initial_values)
+            if result is not None:
+                return result
             return self._search_linearization(LinearizationGraph(excerpt.operations), initial_values)
         except SearchLimitExceeded:
             return None
@@ -179,9 +176,24 @@ class BudgetedChecker:
         at_end = [value for value in graph.final_values if value != UNOBSERVABLE]
         return during, at_end
 
-    def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[Value]) -> bool | None:
+    def _check_register(self, operations: Sequence[Operation], initial_values: Sequence[Value]) -> bool | None:
+        # With many indeterminate operations, the search finds a linearization much sooner than `RegisterChecker`.
+        # To show that there is none, however, it has to try every subset of them, so this attempt is short.
+        if sum(o.effective_by == NEVER for o in operations) > _INDETERMINATE_MAX:
+            steps_max = _SHORT_SEARCH_STEPS_PER_OPERATION * len(operations)
+            result = self._search_linearization(LinearizationGraph(operations), initial_values, steps_max)
+            if result is not None:
+                return result
+        checker = RegisterChecker(operations, initial_values)
+        checker.run_to_completion()
+        self.steps_left -= checker.steps // 10
+        return None if checker.verdict == UNKNOWN else checker.verdict == OK
+
+    def _search_linearization(
+        self, graph: LinearizationGraph, initial_values: Sequence[Value], steps_max: int = _STEPS_PER_CHECK_MAX
+    ) -> bool | None:
         search = LinearizationSearch(graph, initial_values[0], initial_values[1:])
-        result = search.advance(max(1, min(_STEPS_PER_CHECK_MAX, self.steps_left)))
+        result = search.advance(max(1, min(steps_max, _STEPS_PER_CHECK_MAX, self.steps_left)))
         self.steps_left -= search.steps
         return result
 
