@@ -54,8 +54,10 @@ def show_debugger(
     from tui.modes.debugger.state import RunSource
 
     require_terminal()
-    run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
+    if own_lab is not None and debugger.run.violation is not None:
+        debugger.go_to_violation()  # the screen then starts with the explanation, as for a repro
+    run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     run_source = RunSource.SIMULATION if isinstance(debugger, Debugger) else RunSource.RECORDING
     asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))
     if divergence_warning:
