@@ -102,7 +102,7 @@ class MessageRole(StrEnum):
     FORWARDED = "forwarded"  # a copy of the request, which its receiver sent to another node
     SENT = "sent"  # the node in question sent it
     INCOMING = "incoming"  # it was sent to the node in question
-    CARRIER = "carrier"  # it contains a value that a witness operation wrote
+    CARRIER = "carrier"  # it contains a value that a witness operation wrote (see `carriers`)
 
 
 class LogGap(StrEnum):
@@ -192,13 +192,16 @@ class CarriersLost(Claim, frozen=True):
 
 
 class ValueNotReceived(Claim, frozen=True):
-    """Between a write and this step, `node` received no logged message that contains the write's `values`.
+    """Between a write and this step, `node` received no logged carrier of the write's `values`.
 
-    `truncated_count` of the messages that it received were logged, and therefore searched, only in part.
+    Attributes:
+        doubtful_ids: The received messages that contain the value, but in a field that seems unrelated.
+        truncated_count: The number of received messages that were logged, and therefore searched, only in part.
     """
 
     node: NodeId
     values: tuple[str, ...]
+    doubtful_ids: tuple[int, ...] = msgspec.field(name="doubtful")
     truncated_count: int
 
 

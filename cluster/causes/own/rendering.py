@@ -142,12 +142,16 @@ def _format_detail(label: str, text: str) -> str:
     return f"  {label:<9} {text}"
 
 
+def _format_write(values: tuple[str, ...]) -> str:
+    return values[0] if len(values) == 1 else f"key {values[0]} and value {values[1]}"
+
+
 @render.register
 def _render_message_cited(claim: MessageCited) -> str:
     message = claim.message
     route = f"m{message.id} {message.sender} → {message.receiver}"
     if claim.values:
-        route += f" with {join_with_and(claim.values)}"
+        route += f" with {_format_write(claim.values)}"
     body = format_message_details(message)
     if claim.cause:
         return _format_detail("lost", f"{route}, {format_loss_cause(claim.cause, claim.fault)}: {body}")
@@ -183,12 +187,15 @@ def _render_node_losses(claim: NodeLosses) -> str:
 @render.register
 def _render_carriers_lost(claim: CarriersLost) -> str:
     messages = format_count(len(claim.messages), "more message")
-    return _format_detail("lost", f"{messages} with {join_with_and(claim.values)} (first: m{claim.messages[0]})")
+    return _format_detail("lost", f"{messages} with {_format_write(claim.values)} (first: m{claim.messages[0]})")
 
 
 @render.register
 def _render_value_not_received(claim: ValueNotReceived) -> str:
-    text = f"{claim.node} received no message with {join_with_and(claim.values)} up to this step"
+    text = f"{claim.node} received no message with {_format_write(claim.values)} up to this step"
+    if claim.doubtful_ids:
+        more = f" and {len(claim.doubtful_ids) - 1} more" if len(claim.doubtful_ids) > 1 else ""
+        text += f", except in another field of m{claim.doubtful_ids[0]}{more}"
     if claim.truncated_count:
         text += f" ({format_count(claim.truncated_count, 'long message')} searched only in part)"
     return _format_detail("missing", text)

@@ -1,7 +1,7 @@
 """Answers `why violation` for user-supplied nodes.
 
-The answer starts with the evidence of the violated check, such as the witness of a workload's check. It continues with
-the leader changes, crashes and drops that preceded it, and ends with what the logs are missing.
+The answer lists the evidence of the violated check, such as the witness of a workload's check, and then the leader
+changes, crashes and drops that preceded it. If the logs are incomplete, the answer says so.
 """
 
 from __future__ import annotations
@@ -49,13 +49,15 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         claims = list(_explain_two_leaders(trace, evidence, node, step))
     elif node:
         claims = _list_last_actions(trace, evidence, node, step)
+    missing_lines = evidence.stderr.missing_count
     return [
         *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
+        *_list_missing_messages(trace, evidence, step),
         *claims,
         *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in claims]),
         *_shorten(_list_crashes(trace, period.last)),
         *_shorten(_list_drops(trace, period)),
-        *_list_gaps(trace, evidence, step),
+        *([EvidenceMissing(step, LogGap.STDERR_LIMIT, missing_lines)] if missing_lines else []),
     ]
 
 
@@ -146,10 +148,8 @@ def _shorten(claims: list[Claim]) -> list[Claim]:
     return [*claims[:_CLAIMS_PER_LIST_MAX], Omitted(omitted[0].step, omitted)] if omitted else claims
 
 
-def _list_gaps(trace: RunTrace, evidence: Evidence, step: int) -> Iterator[Claim]:
+def _list_missing_messages(trace: RunTrace, evidence: Evidence, step: int) -> Iterator[Claim]:
     if trace.first_step:
         yield EvidenceMissing(step, LogGap.DISCARDED, trace.first_step)
     if evidence.unlogged_count:
         yield EvidenceMissing(step, LogGap.RATE_LIMIT, evidence.unlogged_count)
-    if evidence.stderr.missing_count:
-        yield EvidenceMissing(step, LogGap.STDERR_LIMIT, evidence.stderr.missing_count)

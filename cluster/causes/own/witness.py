@@ -1,8 +1,7 @@
 """Links each operation of a witness to its messages, to the losses that affected it, and to the nodes' stderr.
 
 The *server* of an operation is the node that executed it. That is the node that the client sent it to, unless this node
-forwarded the request. A *carrier* of a write is a message between nodes or services whose body contains the write's key
-and value. Bodies are searched as text, so a message can contain them by coincidence.
+forwarded the request.
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from cluster.causes.claims import Claim, ProofItem
+from cluster.causes.own.carriers import find_carriers, list_writes
 from cluster.causes.own.claims import (
     CarriersLost,
     LogGap,
@@ -38,13 +38,10 @@ from cluster.causes.own.legacy_witness import cite_from_text
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import NodeId
-from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.traffic import BODY_CHARS_MAX, CitedOperation
 from cluster.text.plaintext import mask_controls
 
 _LOST_CARRIERS_LISTED_MAX: Final = 3
-# The field of a request that holds the written value. The values of a counter are not unique, so it has no carriers.
-_VALUE_FIELD_BY_TYPE: Final = {"broadcast": "message", "add": "element", "write": "value", "cas": "to", "send": "msg"}
 
 
 class _Operation(NamedTuple):
@@ -53,7 +50,7 @@ class _Operation(NamedTuple):
     Attributes:
         request, response: None if the message does not exist or is not in the trace.
         forwarded: The request as the client's node forwarded it to `server`, or None.
-        period: From the request to the response. None if the trace begins later.
+        period: From the delivery of the request to that of the response. None if the trace begins later.
     """
 
     cited: CitedOperation
@@ -108,7 +105,7 @@ def _find_period(trace: RunTrace, cited: CitedOperation, logged_ids: Sequence[in
     last = trace.find_message(logged_ids[min(after, len(logged_ids) - 1)])
     assert first is not None
     assert last is not None
-    return Period(first.sent.step, outcome_step(last))
+    return Period(outcome_step(first) if first.sent.number == cited.request_id else first.sent.step, outcome_step(last))
 
 
 def _find_forwarded(
@@ -187,13 +184,13 @@ def _follow_writes(
     for other in witness:
         if other.period is not None and other.server != write.server and other.period.last > write.period.first:
             deadlines[other.server] = max(other.period.last, deadlines.get(other.server, 0))
-    writes = [] if write.request is None else _list_writes(_decode_body(write.request))
+    writes = [] if write.request is None else list_writes(_decode_body(write.request))
     if not writes:
         return
     period = Period(write.period.first, max([write.period.last, *deadlines.values()]))
     messages = [message for message in find_messages(trace, period) if is_internal(message)]
     for values in writes:
-        carriers = [message for message in messages if _contains(message, values)]
+        carriers, doubtful = find_carriers(messages, values)
         lost = [message for message in carriers if message.lost and message.sent.number not in listed_ids]
         # The losses on the way to a server that needed the value matter most.
         lost.sort(key=lambda message: message.sent.receiver not in deadlines)
@@ -205,7 +202,8 @@ def _follow_writes(
             if arrival is None:
                 bodies = (record_of(message.sent).body for message in _select_received(messages, node, until_step))
                 truncated_count = sum(len(body.encode()) >= BODY_CHARS_MAX for body in bodies)
-                yield ValueNotReceived(until_step, node, values, truncated_count)
+                doubtful_ids = tuple(each.sent.number for each in _select_received(doubtful, node, until_step))
+                yield ValueNotReceived(until_step, node, values, doubtful_ids, truncated_count)
             elif arrival.sent.number not in listed_ids:
                 yield cite_message(trace, arrival, MessageRole.CARRIER, values)
 
@@ -216,21 +214,3 @@ def _select_received(messages: Sequence[TracedMessage], node: NodeId, until_step
         for message in messages
         if message.sent.receiver == node and message.received is not None and message.received.step <= until_step
     )
-
-
-def _list_writes(request: dict[str, Any]) -> list[tuple[str, ...]]:
-    """Return each write of a request as (key, value), or as (value,) in a workload without keys."""
-    steps = request.get("txn")
-    if isinstance(steps, list):
-        writes = [step[1:] for step in steps if isinstance(step, list) and len(step) == 3 and step[0] != "r"]
-    elif (field := _VALUE_FIELD_BY_TYPE.get(str(request.get("type")))) in request:
-        writes = [[request[name] for name in ("key", field) if name in request]]
-    else:
-        writes = []
-    return [tuple(mask_controls(str(part)) for part in write) for write in writes]
-
-
-def _contains(message: TracedMessage, values: tuple[str, ...]) -> bool:
-    observed = message.sent.message
-    assert isinstance(observed, ObservedMessage)
-    return all(map(observed.contains, values))

@@ -107,7 +107,8 @@ def test_messages_above_the_rate_limit_are_reported_as_missing(monkeypatch):
     unlogged = wanted - {record.id for event in logged for record in event.records}
     missing = {claim["message"]: claim["gap"] for claim in of_type(claims, "message_missing")}
     assert missing == dict.fromkeys(unlogged, "rate-limit") != {}
-    assert (claims[-1]["gap"], claims[-1]["count"]) == ("rate-limit", sum(event.skipped for event in logged))
+    (gap,) = of_type(claims, "evidence_missing")
+    assert (gap["gap"], gap["count"]) == ("rate-limit", sum(event.skipped for event in logged))
 
 
 def test_write_is_listed_with_the_traffic_the_losses_and_the_stderr_of_its_node():
@@ -123,13 +124,24 @@ def test_write_is_listed_with_the_traffic_the_losses_and_the_stderr_of_its_node(
     assert [claim["count"] for claim in of_type(claims, "fault_dropped")] == [5]  # not the drop after the read
 
 
-def test_value_that_reached_the_reading_node_is_listed_with_its_message():
+@pytest.mark.parametrize(
+    ("first_body", "body", "is_carrier"),
+    [
+        ('{"entries": [[7, 45]]}', '{"kv": {"7": 45}}', True),
+        ('{"entries": [[7, 45]]}', '{"op": {"key": 7, "value": 45}}', True),
+        ('{"entries": [[7, 45]]}', '{"index": 45, "entries": [[7, 45]]}', True),
+        ('{"entries": [[7, 45]]}', '{"index": 45, "term": 7}', False),
+        ('{"k": 7, "v": 45}', '{"k": 7, "v": 45}', True),
+    ],
+)
+def test_message_to_the_reading_node_carries_the_value_unless_its_field_is_unrelated(first_body, body, is_carrier):
     lab = minority_write()
-    index = next(index for index, event in enumerate(lab.events) if getattr(event, "records", ()) == (lab.records[11],))
-    lab.events[index] = replace(lab.events[index], records=(replace(lab.records[11], body='{"kv": {"7": 45}}'),))
+    for record, text in ((lab.records[2], first_body), (lab.records[11], body)):
+        index = lab.events.index(MessagesLogged(record.sent_us, (record,)))
+        lab.events[index] = MessagesLogged(record.sent_us, (replace(record, body=text),))
     claims, _ = verify(lab)
-    assert ("carrier", 11) in cited(claims)
-    assert not of_type(claims, "value_not_received")
+    assert (("carrier", 11) in cited(claims)) == is_carrier
+    assert [claim["doubtful"] for claim in of_type(claims, "value_not_received")] == ([] if is_carrier else [[11]])
 
 
 @pytest.mark.parametrize("line", ["why", "why {step}"])

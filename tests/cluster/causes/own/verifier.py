@@ -66,7 +66,7 @@ class RawRun:
 
     def check_node_received(self, claim):
         arrived = [each for each in self.internal() if (each["dest"], each["state"]) == (claim["node"], "delivered")]
-        since_us, until_us = self.request["sent_us"], self.response["changed_us"]
+        since_us, until_us = self.request["changed_us"], self.response["changed_us"]
         # A message with the same timestamp as the request or the response may be on either side of it.
         certain = Counter(each["sender"] for each in arrived if since_us < each["changed_us"] < until_us)
         possible = Counter(each["sender"] for each in arrived if since_us <= each["changed_us"] <= until_us)
@@ -87,8 +87,8 @@ class RawRun:
     def check_value_not_received(self, claim):
         assert contains(self.request, claim["values"])
         until_us = self.opened_us + self.time_of_step(claim["step"])
-        assert not [
-            each
+        assert claim["doubtful"] == [
+            each["id"]
             for each in self.internal()
             if (each["dest"], each["state"]) == (claim["node"], "delivered")
             and self.request["id"] < each["id"]
