@@ -164,7 +164,7 @@ def _explain_operation(
     return [
         *claims,
         response,
-        *_follow_writes(trace, operation, witness, listed_ids),
+        *_follow_writes(trace, evidence, operation, witness, listed_ids),
         *list_stderr(trace, evidence.stderr, operation.server, period),
     ]
 
@@ -173,7 +173,7 @@ def _explain_operation(
 
 
 def _follow_writes(
-    trace: RunTrace, write: _Operation, witness: Sequence[_Operation], listed_ids: set[int]
+    trace: RunTrace, evidence: Evidence, write: _Operation, witness: Sequence[_Operation], listed_ids: set[int]
 ) -> Iterator[Claim]:
     """List the lost carriers of `write`, and whether any carrier reached the servers of the later operations.
 
@@ -194,7 +194,11 @@ def _follow_writes(
         lost = [message for message in carriers if message.lost and message.sent.number not in listed_ids]
         # The losses on the way to a server that needed the value matter most.
         lost.sort(key=lambda message: message.sent.receiver not in deadlines)
-        yield from (cite_message(trace, each, MessageRole.CARRIER, values) for each in lost[:_LOST_CARRIERS_LISTED_MAX])
+        for message in lost[:_LOST_CARRIERS_LISTED_MAX]:
+            yield cite_message(trace, message, MessageRole.CARRIER, values)
+            sent = message.sent
+            if sent.sender == write.server and sent.step > write.period.last:  # probably a retry
+                yield from list_stderr(trace, evidence.stderr, sent.sender, Period(sent.step, sent.step), 1)
         if rest := lost[_LOST_CARRIERS_LISTED_MAX:]:
             yield CarriersLost(outcome_step(rest[0]), values, tuple(message.sent.number for message in rest))
         for node, until_step in deadlines.items():
