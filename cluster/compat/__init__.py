@@ -73,7 +73,8 @@ def _add_hooks(module: ModuleType) -> None:
     namespace = vars(module)
     if "__getattr__" in namespace:
         return
-    namespace["__getattr__"] = partial(_find_old_name, module)
+    # The hook provides `__all__` too, so that `from module import *` includes the old names.
+    namespace["__getattr__"] = partial(_find_old_name, module, namespace.pop("__all__", None))
     patches.apply(module)
     if "__path__" in namespace:
         module.__class__ = _Package
@@ -87,13 +88,23 @@ def _is_submodule(package: ModuleType, name: str, value: object) -> bool:
     return type(value) is ModuleType and value.__name__ == f"{package.__name__}.{name}"
 
 
-def _find_old_name(module: ModuleType, name: str) -> object:
+def _find_old_name(module: ModuleType, exported: Sequence[str] | None, name: str) -> object:
+    if name == "__all__":
+        return _list_exported_names(module, exported)
     # The import system probes for `__path__`, and `from package import module` looks for an attribute before importing.
     if name.startswith("_") or (isinstance(module, _Package) and module_exists(f"{module.__name__}.{name}")):
         raise missing_attribute(module, name)
     from cluster.compat import resolver
 
     return resolver.find_old_name(module, name)
+
+
+def _list_exported_names(module: ModuleType, exported: Sequence[str] | None) -> list[str]:
+    from cluster.compat import resolver
+
+    if exported is None:
+        exported = [name for name in vars(module) if not name.startswith("_")]
+    return [*exported, *resolver.list_old_names(module)]
 
 
 def missing_attribute(module: ModuleType, name: str) -> AttributeError:

@@ -16,7 +16,22 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "OnceCount.strange": "unexpected",
     },
     "cluster.check.operations": {
+        "Operation.begun": "invoked_at",
+        "Operation.constrains": "affects_linearizability",
+        "Operation.ended": "effective_by",
         "Operation.returned_ns": "completed_ns",
+        "Operation.said": "name",
+        "Operation.told": "completed_at",
+        "Operation.until": "as_of",
+    },
+    "cluster.commands.command": {
+        "BaseCommand.cuts": "blocks_links",
+        "BaseCommand.diskless": "nodes_with_failed_disk",
+        "BaseCommand.drawn": "has_random_target",
+        "BaseCommand.expressions": "target_expressions",
+        "BaseCommand.links_touched": "affected_links",
+        "BaseCommand.silenced": "stopped_nodes",
+        "BaseCommand.touched": "affected_nodes",
     },
     "cluster.commands.verbs.network": {
         "LinkCommand.which": "links_text",
@@ -33,14 +48,36 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "cluster.core.gossip.ready": {
         "RumourReceived.teller": "sender",
     },
+    "cluster.core.raft.log": {
+        "Log.holds": "matches",
+        "Log.newer_than": "is_more_up_to_date",
+        "Log.sendable": "next_batch",
+    },
     "cluster.core.raft.machine": {
         "Raft.against": "cluster.compat_adapters:raft_against",
         "Raft.check": "cluster.compat_adapters:raft_check",
         "Raft.election_in_us": "time_until_election_us",
         "Raft.transfer_target": "cluster.compat_adapters:raft_transfer_target",
     },
+    "cluster.core.raft.membership": {
+        "Membership.everyone": "members",
+        "Membership.halves": "voter_sets",
+        "Membership.joint": "is_joint",
+        "Membership.settled": "is_settled",
+        "Membership.votes": "is_voter",
+    },
     "cluster.core.raft.ready": {
         "ChangeMembership.learn": "add_learners",
+        "Persist.hard": "hard_state",
+        "Persist.installed": "is_leader_snapshot",
+        "Ready.refused": "rejection",
+        "Ready.snapshot": "snapshot_to_restore",
+        "RoleChanged.why": "cause_text",
+        "StorageStalled.since_us": "pending_for_us",
+        "VoteDecided.pre": "is_pre_vote",
+        "VoteDecided.reason": "cause_text",
+        "VoteResponseReceived.pre": "is_pre_vote",
+        "VoteResponseReceived.reason": "cause_text",
     },
     "cluster.core.replica": {
         "Replica.retune": "set_raft_policy",
@@ -111,6 +148,16 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "scenarios.catalog.loading": {
         "Incident.card": "spec",
         "Incident.play": "workload_module",
+    },
+    "scenarios.drill.effects": {
+        "Effects.again": "repeat_violations",
+        "Effects.alone": "single_change_runs",
+        "Effects.cure": "minimal_fix",
+        "Effects.here": "measured_locally",
+        "Effects.unnoticed": "decoy_candidates",
+        "Effects.untouched": "unmitigated",
+        "Measurement.cures": "is_fix",
+        "Measurement.settings": "changes",
     },
     "scenarios.election.election_storm.kvwriter": {
         "Writer.work": "run",
@@ -336,7 +383,7 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "RunView.worked_s": "workload_elapsed_s",
     },
     "tui.shell.screen": {
-        "ModeScreen.PULSE": "SUMMARY",
+        "ModeScreen.PULSE": "SUMMARY_BAR_ID",
     },
     "tui.state": {
         "Prompt.at": "caret_index",

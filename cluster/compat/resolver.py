@@ -23,7 +23,10 @@ from typing import Any
 
 from cluster.compat import MovedModule, missing_attribute, table
 from cluster.compat.patches import add_keywords, rename_keywords
+from cluster.compat.structs import build_released_struct
 from cluster.runtime import native
+
+_released_structs: dict[tuple[str, type], type] = {}
 
 
 class _ForwardingModule(MovedModule):
@@ -34,7 +37,7 @@ class _ForwardingModule(MovedModule):
 
     def __getattr__(self, name: str) -> Any:
         if name == "__all__":
-            return getattr(self.__target__, "__all__", None) or [each for each in dir(self) if not each.startswith("_")]
+            return sorted({*self.__target__.__all__, *list_old_names(self)})
         if _is_special(name) and name != "__file__":
             raise missing_attribute(self, name)
         key = f"{self.__name__}:{name}"
@@ -55,9 +58,13 @@ class _ForwardingModule(MovedModule):
         delattr(self.__target__, name)
 
     def __dir__(self) -> list[str]:
-        prefix = f"{self.__name__}:"
-        old_names = [key.removeprefix(prefix) for key in table.NAMES if key.startswith(prefix)]
-        return sorted({*dir(self.__target__), *old_names})
+        return sorted({*dir(self.__target__), *list_old_names(self)})
+
+
+def list_old_names(module: ModuleType) -> list[str]:
+    """Return the names that a module had in an earlier release, and that now resolve through the table."""
+    prefix = f"{module.__name__}:"
+    return [key.removeprefix(prefix) for key in table.NAMES if key.startswith(prefix)]
 
 
 def _is_special(name: str) -> bool:
@@ -121,6 +128,12 @@ def _resolve_name(key: str) -> object:
 def _adapt(key: str, current: Any) -> object:
     if key not in table.CALLS or can_patch_constructor(current, table.CALLS[key]):
         return current
+    if (call := table.CALLS[key]).fields:
+        module, _, name = key.partition(":")
+        # A struct that was released under several paths must be one class.
+        if (name, current) not in _released_structs:
+            _released_structs[name, current] = build_released_struct(name, module, current, call)
+        return _released_structs[name, current]
     return _build_adapter(key, current)
 
 

@@ -17,11 +17,13 @@ class Call(NamedTuple):
     `keywords`: old keyword -> current keyword.
     `positional`: the old positional parameters in order, separated by spaces, if the order has changed.
     `defaults`: values for required parameters that old callers do not pass.
+    `fields`: the released fields of a struct in order, separated by spaces, if one was renamed or added.
     """
 
     keywords: Mapping[str, str] = {}
     positional: str | None = None
     defaults: Mapping[str, object] = {}
+    fields: str = ""
 
 
 # Old module or package -> new one. A package's entry covers the modules in it.
@@ -229,6 +231,7 @@ NAMES: Final[dict[str, str]] = {
     "cluster.core.raft.ready:Change": "ChangeMembership",
     "cluster.core.raft.ready:ReadRefused": "ReadRejected",
     "cluster.core.raft.ready:Transfer": "TransferLeadership",
+    "cluster.core.raft.ready:VoteHeard": "VoteResponseReceived",
     "cluster.core.raft.replication:answer_reads": "confirm_reads",
     "cluster.core.raft.replication:hand_over": "advance_transfer",
     "cluster.core.raft.replication:on_append": "on_append_entries",
@@ -356,6 +359,8 @@ NAMES: Final[dict[str, str]] = {
     "scenarios.catalog:entry": "find_entry",
     "scenarios.catalog:load": "load_incident",
     "scenarios.catalog:read_all": "scan_specs",
+    "scenarios.drill.effects:Measured": "Measurement",
+    "scenarios.drill.effects:known": "load_effects",
     "scenarios.election.lock_leak_crash.reaper:BEATS": "RENEWALS_PER_TTL",
     "scenarios.election.split_brain_scheduler.duty:Duty": "LeaderStore",
     "scenarios.election.split_brain_scheduler.duty:KvDuty": "KvLeaderStore",
@@ -482,7 +487,20 @@ MEMBERS: Final[dict[str, str]] = {
     "cluster.backends.redis.client:RedisClient.left_ms": "ttl_ms",
     "cluster.backends.redis.client:RedisClient.primary": "is_primary",
     "cluster.check.once:OnceCount.strange": "unexpected",
+    "cluster.check.operations:Operation.begun": "invoked_at",
+    "cluster.check.operations:Operation.constrains": "affects_linearizability",
+    "cluster.check.operations:Operation.ended": "effective_by",
     "cluster.check.operations:Operation.returned_ns": "completed_ns",
+    "cluster.check.operations:Operation.said": "name",
+    "cluster.check.operations:Operation.told": "completed_at",
+    "cluster.check.operations:Operation.until": "as_of",
+    "cluster.commands.command:BaseCommand.cuts": "blocks_links",
+    "cluster.commands.command:BaseCommand.diskless": "nodes_with_failed_disk",
+    "cluster.commands.command:BaseCommand.drawn": "has_random_target",
+    "cluster.commands.command:BaseCommand.expressions": "target_expressions",
+    "cluster.commands.command:BaseCommand.links_touched": "affected_links",
+    "cluster.commands.command:BaseCommand.silenced": "stopped_nodes",
+    "cluster.commands.command:BaseCommand.touched": "affected_nodes",
     "cluster.commands.verbs.network:LinkCommand.which": "links_text",
     "cluster.core.detect.verdicts:Detector.beliefs": "assessments",
     "cluster.core.detect.verdicts:Detector.froze": "record_local_pause",
@@ -490,11 +508,29 @@ MEMBERS: Final[dict[str, str]] = {
     "cluster.core.gossip.machine:Gossip.introduce": "add_peers",
     "cluster.core.gossip.machine:Gossip.others": "peer_states",
     "cluster.core.gossip.ready:RumourReceived.teller": "sender",
+    "cluster.core.raft.log:Log.holds": "matches",
+    "cluster.core.raft.log:Log.newer_than": "is_more_up_to_date",
+    "cluster.core.raft.log:Log.sendable": "next_batch",
     "cluster.core.raft.machine:Raft.against": "cluster.compat_adapters:raft_against",
     "cluster.core.raft.machine:Raft.check": "cluster.compat_adapters:raft_check",
     "cluster.core.raft.machine:Raft.election_in_us": "time_until_election_us",
     "cluster.core.raft.machine:Raft.transfer_target": "cluster.compat_adapters:raft_transfer_target",
+    "cluster.core.raft.membership:Membership.everyone": "members",
+    "cluster.core.raft.membership:Membership.halves": "voter_sets",
+    "cluster.core.raft.membership:Membership.joint": "is_joint",
+    "cluster.core.raft.membership:Membership.settled": "is_settled",
+    "cluster.core.raft.membership:Membership.votes": "is_voter",
     "cluster.core.raft.ready:ChangeMembership.learn": "add_learners",
+    "cluster.core.raft.ready:Persist.hard": "hard_state",
+    "cluster.core.raft.ready:Persist.installed": "is_leader_snapshot",
+    "cluster.core.raft.ready:Ready.refused": "rejection",
+    "cluster.core.raft.ready:Ready.snapshot": "snapshot_to_restore",
+    "cluster.core.raft.ready:RoleChanged.why": "cause_text",
+    "cluster.core.raft.ready:StorageStalled.since_us": "pending_for_us",
+    "cluster.core.raft.ready:VoteDecided.pre": "is_pre_vote",
+    "cluster.core.raft.ready:VoteDecided.reason": "cause_text",
+    "cluster.core.raft.ready:VoteHeard.pre": "is_pre_vote",
+    "cluster.core.raft.ready:VoteHeard.reason": "cause_text",
     "cluster.core.replica:Replica.retune": "set_raft_policy",
     "cluster.core.ringstore.ready:RequestReceived.token": "client_request_id",
     "cluster.core.ringstore.ready:SendReply.token": "client_request_id",
@@ -594,6 +630,14 @@ MEMBERS: Final[dict[str, str]] = {
     "scenarios.catalog:Entry.wrong": "error",
     "scenarios.catalog:Incident.card": "spec",
     "scenarios.catalog:Incident.play": "workload_module",
+    "scenarios.drill.effects:Effects.again": "repeat_violations",
+    "scenarios.drill.effects:Effects.alone": "single_change_runs",
+    "scenarios.drill.effects:Effects.cure": "minimal_fix",
+    "scenarios.drill.effects:Effects.here": "measured_locally",
+    "scenarios.drill.effects:Effects.unnoticed": "decoy_candidates",
+    "scenarios.drill.effects:Effects.untouched": "unmitigated",
+    "scenarios.drill.effects:Measured.cures": "is_fix",
+    "scenarios.drill.effects:Measured.settings": "changes",
     "scenarios.election.election_storm.kvwriter:Writer.work": "run",
     "scenarios.election.lock_leak_crash.holds:Holds.beat": "renew_lease",
     "scenarios.election.lock_leak_crash.holds:Holds.drop": "release",
@@ -712,7 +756,7 @@ MEMBERS: Final[dict[str, str]] = {
     "scenarios.watch.run_view:RunView.view": "view_spec",
     "scenarios.watch.run_view:RunView.went_ns": "workload_start_ns",
     "scenarios.watch.run_view:RunView.worked_s": "workload_elapsed_s",
-    "tui.shell.screen:ModeScreen.PULSE": "SUMMARY",
+    "tui.shell.screen:ModeScreen.PULSE": "SUMMARY_BAR_ID",
     "tui.state:Prompt.at": "caret_index",
     "tui.state:Prompt.recalled": "history_offset",
     "tui.state:Prompt.verb": "kind",
@@ -725,6 +769,11 @@ MEMBERS: Final[dict[str, str]] = {
     "tui.state:UiState.updated": "with_mode_state",
 }
 
+_ASKED: Final = Call(keywords={"told": "succeeded", "refused": "rejected"}, fields="told refused given_up unfinished")
+_EVIDENCE: Final = Call(fields="rule records text")
+_JUDGEMENT: Final = Call(keywords={"cured": "fixed"}, fields="violations coverage metrics cured finished")
+_PARAMS: Final = Call(keywords={"toggles": "settings"}, fields="slug variant toggles seed scale")
+
 # "module:function", "module:Class" or "module:Class.method", as released -> how its parameters have changed.
 CALLS: Final[dict[str, Call]] = {
     "cluster.check.judge:judge": Call(keywords={"tell": "on_progress"}),
@@ -732,7 +781,7 @@ CALLS: Final[dict[str, Call]] = {
     "cluster.check.operations:operations_of_entries": Call(keywords={"passed": "skipped"}),
     "cluster.core.ringstore.ring:even_tokens": Call(keywords={"each": "tokens_per_node"}),
     "cluster.faults:decide": Call(keywords={"dice": "rng"}),
-    "scenarios.card.view:Stage": Call(keywords={"says": "text"}),
+    "scenarios.card.view:Stage": Call(keywords={"says": "text"}, fields="of says where row"),
     "scenarios.card.view:column_part_for": Call(keywords={"line": "record"}),
     "scenarios.card.view:field": Call(keywords={"line": "record"}),
     "scenarios.card.view:kind_of": Call(keywords={"line": "record"}),
@@ -767,15 +816,19 @@ CALLS: Final[dict[str, Call]] = {
     "scenarios.kit.store:Store.write": Call(keywords={"over": "read_timestamps"}),
     "scenarios.kit.telling:enter": Call(keywords={"about": "lookup_key"}),
     "scenarios.kit.traffic:Traffic.send_steadily": Call(keywords={"parts": "pipelines", "lasts_ms": "duration_ms"}),
-    "scenarios.model:Metamorphic": Call(keywords={"min_v": "min_violations"}),
-    "scenarios.records.reader:Asked": Call(keywords={"told": "succeeded", "refused": "rejected"}),
-    "scenarios.records.reader:Judgement": Call(keywords={"cured": "fixed"}),
-    "scenarios.records.reader:Params": Call(keywords={"toggles": "settings"}),
+    "scenarios.model:Metamorphic": Call(
+        keywords={"min_v": "min_violations"}, fields="name overrides expect why base min_v"
+    ),
+    "scenarios.records.outcome:Evidence": _EVIDENCE,
+    "scenarios.records.reader:Asked": _ASKED,
+    "scenarios.records.reader:Judgement": _JUDGEMENT,
+    "scenarios.records.reader:Params": _PARAMS,
     "scenarios.records.reader:asked": Call(keywords={"wanted": "intent_ids", "silences_max": "timeouts_max"}),
     "scenarios.records.reader:read_from_ns": Call(keywords={"disks": "dumps"}),
-    "scenarios.records:Asked": Call(keywords={"told": "succeeded", "refused": "rejected"}),
-    "scenarios.records:Judgement": Call(keywords={"cured": "fixed"}),
-    "scenarios.records:Params": Call(keywords={"toggles": "settings"}),
+    "scenarios.records:Asked": _ASKED,
+    "scenarios.records:Evidence": _EVIDENCE,
+    "scenarios.records:Judgement": _JUDGEMENT,
+    "scenarios.records:Params": _PARAMS,
     "scenarios.records:asked": Call(keywords={"wanted": "intent_ids", "silences_max": "timeouts_max"}),
     "scenarios.records:read_from_ns": Call(keywords={"disks": "dumps"}),
     "scenarios.viewing:Column": Call(positional="title of show where row until bad good"),

@@ -23,6 +23,7 @@ from pathlib import Path
 
 import msgspec
 
+from cluster.compat.patches import to_current
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
@@ -105,7 +106,8 @@ def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str
 
 def _summarize_violations(oracle_result: OracleResult) -> ViolationSummary:
     by_rule = dict(Counter(evidence.rule for evidence in oracle_result.violations))
-    return ViolationSummary(len(oracle_result.violations), by_rule, oracle_result.violations[:EVIDENCE_MAX])
+    shown = tuple(map(to_current, oracle_result.violations[:EVIDENCE_MAX]))
+    return ViolationSummary(len(oracle_result.violations), by_rule, shown)
 
 
 def write_verdict(run_dir: Path, outcome: Outcome) -> None:

@@ -5,7 +5,7 @@ import importlib
 import random
 import tempfile
 from pathlib import Path
-from pkgutil import resolve_name
+from pkgutil import resolve_name, walk_packages
 
 import msgspec
 import pytest
@@ -13,16 +13,18 @@ import pytest
 from cluster.commands import Roster, parse
 from cluster.compat import index, module_exists, table
 from cluster.compat.__main__ import render_index
+from cluster.compat.patches import OldMember
 from cluster.compat.resolver import find_old_name
 from cluster.core.errors import UsageError
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.in_flight import Handover
 from cluster.core.raft.machine import Raft
-from cluster.core.raft.ready import Change, Persisted, Tick
+from cluster.core.raft.ready import Change, Persisted, Propose, Tick
 from cluster.runtime import native
 from scenarios.card import view
-from tests.released.samples import RELEASES, SECOND
+from tests.released.samples import RELEASES, SECOND, copied
 from tests.released.signatures import find_problem, read_names
+from tests.released.test_exported_names import find_subclasses
 
 
 @pytest.mark.skipif(native.STATE == native.USED, reason="compiled classes have no signatures")
@@ -56,9 +58,27 @@ def test_planted_break_is_found(line, problem):
 def test_every_entry_resolves():
     for name in (*table.MODULES, *table.NAMES, *table.MEMBERS, *table.CALLS):
         resolve_name(name)
-    for target in table.MEMBERS.values():
+    for key, target in table.MEMBERS.items():
         if ":" in target:
             resolve_name(target)
+        elif isinstance(resolve_name(key), OldMember):  # the class has no such member, so its instances must
+            assert find_problem(key, []) is None, key
+
+
+@pytest.mark.exhaustive
+def test_no_current_subclass_reuses_an_old_member_name():
+    """Such a member would be taken for an override of the renamed one."""
+    for package in map(importlib.import_module, ("cluster", "scenarios", "tui")):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            if not {"__main__", "examples", "baselines"} & set(module.name.split(".")):
+                importlib.import_module(module.name)
+    for module, members in index.MEMBERS.items():
+        for path in members:
+            class_name, _, old_name = path.partition(".")
+            subclasses = find_subclasses(resolve_name(f"{module}:{class_name}"))
+            assert [
+                kind for kind in subclasses if old_name in vars(kind) and not kind.__module__.startswith("tests.")
+            ] == [], path
 
 
 def test_no_old_path_is_taken_by_a_current_module():
@@ -91,8 +111,10 @@ def test_moved_module_shares_its_objects_with_the_current_one():
 @pytest.mark.parametrize(
     "name",
     [
-        *(f"scenarios.card.view:{name}" for name in ("Column", "Curve", "Source", "View", "Window")),
+        *(f"scenarios.card.view:{name}" for name in ("Column", "Curve", "Source", "Stage", "View", "Window")),
         *(f"cluster.check.judge:{name}" for name in ("Judgement", "KeyViolation")),
+        *(f"scenarios.records:{name}" for name in ("Asked", "Evidence", "Judgement", "Params")),
+        "scenarios.model:Metamorphic",
     ],
 )
 def test_released_struct_keeps_its_field_names(name):
@@ -100,6 +122,44 @@ def test_released_struct_keeps_its_field_names(name):
     released_fields = [field for field in read_names(SECOND)[name] if field != "*"]
     assert released_fields
     assert set(released_fields) <= set(resolve_name(name).__struct_fields__)
+
+
+@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+def test_star_import_includes_released_names(release):
+    names = [name.split(":") for name in read_names(release) if name.startswith(("scenarios.", "cluster."))]
+    for module in {module for module, _ in names}:
+        imported = {}
+        exec(f"from {module} import *", imported)  # noqa: S102
+        missing = {name for each, name in names if each == module and "." not in name} - imported.keys()
+        assert missing == set(), module
+
+
+def test_records_calls_override_of_old_method(tmp_path):
+    from scenarios.records import Line, Records
+
+    class Fake(Records):
+        def supervisor(self):
+            return [Line("s:1", {"process": "w", "event": "started", "mono_ns": 5})]
+
+    assert Fake(tmp_path).start_times_ns("w") == [5]
+
+
+def test_effects_are_read_under_their_old_names(tmp_path):
+    from scenarios.drill.effects import known
+
+    copied(SECOND / "effects-1.json", tmp_path / "double-refund.json")
+    found = known(tmp_path, "double-refund")
+    assert (found.here, len(found.alone), found.untouched.settings, found.untouched.cures) == (True, 6, (), False)
+    assert found.cure == ("idempotency=on", "key=saga+step+kind", "store=same_txn")
+
+
+def test_results_of_raft_step_keep_their_members():
+    raft = Raft("n1", ("n1", "n2"), RaftPolicy(pre_vote=False), random.Random(1))
+    assert raft.step(Propose((b"x",)), 0).refused != ""
+    ready = raft.step(Tick(), 10_000_000)
+    assert (ready.snapshot, ready.persist.hard.term, ready.persist.installed) == (None, 1, False)
+    assert ready.events[0].why == ready.events[0].cause_text
+    assert (raft.config.everyone, raft.config.joint, raft.config.votes("n2")) == (("n1", "n2"), False, True)
 
 
 def test_command_functions():

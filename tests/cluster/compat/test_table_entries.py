@@ -2,6 +2,7 @@
 
 import importlib
 import inspect
+import pickle
 import runpy
 import sys
 from unittest import mock
@@ -12,12 +13,15 @@ import pytest
 from cluster import compat
 from cluster.compat import index, table
 from cluster.compat.__main__ import InvalidEntry, render_index
+from cluster.compat.patches import to_current
 from cluster.compat.table import Call
 
 FILES = {
     "__init__.py": "from cluster import compat\ncompat.install(__name__)\n",
-    "storage/__init__.py": "from shop.storage.log import Log\n",
+    "storage/__init__.py": "from shop.storage.log import Log, append\n__all__ = ['Log']\n",
     "storage/log.py": """
+import enum
+
 import msgspec
 
 LIMIT = 3
@@ -43,9 +47,15 @@ class Log:
     def truncate(self, index):
         return self.path, index
 
+    def clear(self):
+        return self.truncate(0)
+
     @classmethod
     def open(cls, path):
         return cls(path)
+
+class State(enum.Enum):
+    OPEN = 1
 
 class Record(msgspec.Struct, frozen=True):
     term: int
@@ -181,6 +191,77 @@ def test_renamed_members(configure):
     assert Record(1, payload="x").data == "x"
 
 
+def test_renamed_enum_member(configure):
+    configure(members={"shop.storage.log:State.AJAR": "OPEN"})
+    from shop.storage.log import State
+
+    assert [State.AJAR] == [State["AJAR"]] == list(State)
+
+
+def test_override_of_old_method_is_called_under_current_name(configure):
+    configure(members={"shop.storage.log:Log.cut": "truncate"})
+    from shop.storage.log import Log
+
+    class Old(Log):
+        def cut(self, index):
+            return ("old", *super().cut(index))
+
+    class Current(Old):
+        def truncate(self, index):
+            return ("current", *super().truncate(index))
+
+    class Mixin:
+        def cut(self, index):
+            return ("mixin", *Log.cut(self, index))
+
+    class Mixed(Mixin, Log):
+        pass
+
+    class Both(Log):
+        def cut(self, index):
+            return self.truncate(index)
+
+        def truncate(self, index):
+            return "both"
+
+    assert Old("a").clear() == Old("a").cut(0) == ("old", "a", 0)
+    assert Current("a").clear() == ("current", "old", "a", 0)
+    assert Mixed("a").clear() == ("mixin", "a", 0)
+    assert Both("a").clear() == "both"
+    log = Log("a")
+    with mock.patch.object(log, "cut", return_value="patched"):
+        assert log.clear() == "patched"
+    assert log.clear() == ("a", 0)
+
+
+@pytest.mark.parametrize(
+    ("member", "target", "advice"),
+    [
+        ("Log.dice", "rng", "now the attribute 'rng'; rename it"),
+        ("Record.data", "payload", "now the attribute 'payload'; rename it"),
+        ("Log.add", "shop.storage.log:append", "no longer calls; use the replacement that shop.storage.log:append"),
+    ],
+)
+def test_override_that_cannot_be_called_is_rejected(member, target, advice, configure):
+    configure(members={f"shop.storage.log:{member}": target})
+    class_name, old_name = member.split(".")
+    base = getattr(importlib.import_module("shop.storage.log"), class_name)
+    with pytest.raises(TypeError, match=f"Mine overrides {member}, .*{advice}"):
+        type(base)("Mine", (base,), {old_name: property(lambda self: 1)})
+
+
+@pytest.mark.parametrize(
+    ("path", "included", "excluded"),
+    [("shop.storage", "Log", "append"), ("shop.storage.log", "append", "Diary"), ("shop.journal", "Diary", "never")],
+)
+def test_star_import_includes_old_names(path, included, excluded, configure):
+    names = {"shop.storage:Book": "Log", "shop.storage.log:Book": "Log", "shop.journal:Diary": "Log"}
+    configure(modules={"shop.journal": "shop.storage.log"}, names=names)
+    imported = {}
+    exec(f"from {path} import *", imported)  # noqa: S102
+    assert imported.keys() & {"Book", included, excluded} == {"Book", included}
+
+
 @pytest.mark.parametrize("path", ["shop.storage.log", "shop.journal"])
 async def test_renamed_keywords(path, configure):
     configure(
@@ -235,6 +316,33 @@ def test_struct_under_old_name_accepts_old_calls(configure):
         signature: str = ""
 
     assert isinstance(Signed(term=1, signature="s"), Record)
+
+
+def test_released_struct_has_its_old_fields_and_passes_for_the_current_one(configure):
+    configure(
+        names={"shop.storage.log:Line": "Record"},
+        calls={"shop.storage.log:Line": Call(keywords={"data": "payload"}, fields="term data")},
+    )
+    from shop.storage.log import Line, Record
+
+    line = msgspec.structs.replace(Line(1), data="x")
+    assert type(line) is Line
+    assert msgspec.structs.asdict(line) == {"term": 1, "data": "x"}
+    assert msgspec.convert({"term": 1, "data": "x"}, Line) == line
+    assert pickle.loads(pickle.dumps(line)) == line  # noqa: S301
+    assert (line.payload, line.checksum, hasattr(line, "never")) == ("x", 0, False)
+    assert isinstance(line, Record)
+    assert isinstance(Record(1), Line)
+    assert len({line, Record(1, payload="x")}) == 1
+    assert line != Record(1, payload="y")
+    assert type(to_current(line)) is type(Line(1, checksum=2, data="x")) is Record
+
+    class Signed(Line, frozen=True):
+        signature: str = ""
+
+    assert (Signed(1, "x", "s").signature, Signed(1, data="x").payload) == ("s", "x")
+    assert isinstance(Signed(1), Record)
+    assert not isinstance(line, Signed)
 
 
 def test_subclass_of_old_class_calls_old_constructor(configure):

@@ -27,6 +27,21 @@ async def test_runner_process_loads_a_named_pack(tmp_path):
     assert [update.outcome.verdict for update in updates if isinstance(update, RunFinished)] == ["FAIL"]
 
 
+def test_pack_can_use_the_structs_of_an_earlier_release():
+    pack = write_minimal("a")
+    edit(pack / "oracle.py", "OracleResult, Violation", "Evidence as Violation, Judgement as OracleResult")
+    edit(pack / "oracle.py", "len(lines)}", 'len(lines)}, cured={"fixed": 1}')
+    (pack / "workload.py").write_text(
+        "from scenarios.model import Metamorphic\n"
+        'METAMORPHIC = [Metamorphic(name="n", overrides={}, expect="FAIL", why="w", min_v=1)]\n'
+        "def workload(rng): return []\n"
+    )
+    result = faultline("meta", "./a", "--json", "--scale", "1")
+    assert result.returncode == 0, result.stdout + result.stderr
+    (case,) = json.loads(result.stdout)["cases"]
+    assert (case["min_v"], case["outcome"]["violations"]["evidence"][0]["subjects"]) == (1, ["app"])
+
+
 def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypatch, capsys):
     pack = write_minimal("tiny")
     pair = faultline("pair", "./tiny", "--json", "--scale", "1")
