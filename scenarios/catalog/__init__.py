@@ -32,6 +32,7 @@ from scenarios.catalog.files import (
     read_builtin_spec,
     summarize_errors,
 )
+from scenarios.catalog.files import builtin_summaries as builtin_summaries
 from scenarios.catalog.files import read_spec_text as read_spec_text
 from scenarios.catalog.listing import CatalogEntry as CatalogEntry
 from scenarios.catalog.loading import Incident as Incident
@@ -78,7 +79,7 @@ class SpecScan(msgspec.Struct, frozen=True):
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
     """Return an entry for every built-in incident, even one without a valid spec, followed by the packs."""
     scan = scan or scan_specs()
-    return [_build_entry(row, scan) for row in load_incident_summaries()] + list(scan.packs)
+    return [_build_entry(row, scan) for row in builtin_summaries()] + list(scan.packs)
 
 
 def _build_entry(row: IncidentSummary, scan: SpecScan) -> CatalogEntry:
@@ -91,17 +92,21 @@ def _build_entry(row: IncidentSummary, scan: SpecScan) -> CatalogEntry:
 
 def errors_without_entry(scan: SpecScan) -> list[str]:
     """Return the errors that the incident list cannot show, because they belong to none of its entries."""
-    reported = {directory_name(row.slug) for row in load_incident_summaries()}
+    reported = {directory_name(row.slug) for row in builtin_summaries()}
     return [error for folder, error in scan.builtin_errors.items() if folder not in reported] + list(scan.pack_errors)
 
 
 def find_entry(slug: str) -> CatalogEntry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
     rows_by_slug = {row.slug: row for row in load_incident_summaries()}
+    if slug not in rows_by_slug:  # only then is it worth listing the directories
+        rows_by_slug = {row.slug: row for row in builtin_summaries()}
     if slug not in rows_by_slug:
         packs = {entry.row.slug: entry for entry in scan_packs().entries}
         if slug in packs:
             return packs[slug]
+        for file in find_builtin_spec_files(slug):
+            read_builtin_spec(file)  # raises the error that kept a copied incident out of the list
         suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
         message = f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)"
         raise UnknownIncident("; ".join([message, *missing_directory_errors(REGISTRY.search_path())]))
@@ -164,12 +169,14 @@ def resolve_incident(text: str) -> str:
 
     Never pass text from a file: registering a pack allows its code to run.
     """
-    slug_by_number = {f"{row.number:02}": row.slug for row in load_incident_summaries()}
+    rows = builtin_summaries()
+    # If a copied incident reuses a number, the shipped incident keeps it.
+    slug_by_number = {f"{row.number:02}": row.slug for row in (*rows, *load_incident_summaries())}
     # A known name takes precedence over a directory of that name.
     if "/" not in text:
         known = (
             slug_by_number.get(text.zfill(2))
-            or match_name(text, slug_by_number.values())
+            or match_name(text, [row.slug for row in rows])
             or match_name(text, [entry.row.slug for entry in scan_packs().entries])
         )
         if known:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
@@ -15,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
-from scenarios.original_reports import load_incident_summaries
+from scenarios.original_reports import IncidentSummary, load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE
 from scenarios.packs.locations import display_path
 from scenarios.spec.model import IncidentSpec
@@ -27,6 +28,24 @@ _SPEC_CACHE_SIZE = 256
 
 def builtin_spec_files() -> Iterator[Path]:
     return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
+
+
+def builtin_summaries() -> tuple[IncidentSummary, ...]:
+    """Return the rows of `seed.toml` and a row for each valid incident copied into `scenarios/`, by family."""
+    rows = list(load_incident_summaries())
+    listed = {directory_name(row.slug) for row in rows}
+    for file in builtin_spec_files():
+        if file.parent.name not in listed:
+            with suppress(UsageError):  # `find_entry` and `errors_without_entry` report an invalid spec
+                rows.append(summarize_spec(read_builtin_spec(file)))
+                listed.add(file.parent.name)
+    families = [row.family for row in rows]
+    return tuple(sorted(rows, key=lambda row: families.index(row.family)))
+
+
+def summarize_spec(spec: IncidentSpec) -> IncidentSummary:
+    info = spec.scenario
+    return IncidentSummary(info.number, info.slug, info.family, info.mechanism, spec.report)
 
 
 def find_builtin_spec_files(slug: str) -> list[Path]:
@@ -44,7 +63,7 @@ def builtin_slug(directory: Path) -> str | None:
     """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
     if directory.parent.parent != _SCENARIOS_DIR.resolve():
         return None
-    return next((row.slug for row in load_incident_summaries() if directory_name(row.slug) == directory.name), None)
+    return next((row.slug for row in builtin_summaries() if directory_name(row.slug) == directory.name), None)
 
 
 def directory_name(slug: str) -> str:

@@ -16,7 +16,14 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.catalog.files import builtin_slug, parse_cached, read_spec_text, summarize_errors
+from scenarios.catalog.files import (
+    builtin_slug,
+    find_builtin_spec_files,
+    parse_cached,
+    read_spec_text,
+    summarize_errors,
+    summarize_spec,
+)
 from scenarios.catalog.listing import CatalogEntry
 from scenarios.original_reports import IncidentSummary, load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE, find_incidents
@@ -73,7 +80,7 @@ def register_pack(directory: Path) -> str:
 
 def pack_directory(slug: str) -> Path | None:
     """Return the directory of a pack, or None if the slug is built in or unknown."""
-    if any(row.slug == slug for row in load_incident_summaries()):
+    if _is_builtin(slug):
         return None
     return next((entry.pack for entry in scan_packs().entries if entry.row.slug == slug), None)
 
@@ -93,11 +100,15 @@ def load_pack_specs() -> list[IncidentSpec]:
 
 def reserved_slug_error(slug: str) -> str:
     """Return why a pack cannot use a slug, or "" if it can."""
-    if any(row.slug == slug for row in load_incident_summaries()):
+    if _is_builtin(slug):
         return f"{slug!r} is the slug of a built-in incident; choose another"
     if slug in _RESERVED_SLUGS or slug.isdigit():
         return f"{slug!r} is reserved; choose another"
     return ""
+
+
+def _is_builtin(slug: str) -> bool:
+    return any(row.slug == slug for row in load_incident_summaries()) or bool(find_builtin_spec_files(slug))
 
 
 def _slug_conflict_error(entry: CatalogEntry, directory_by_slug: dict[str, Path]) -> str:
@@ -126,6 +137,5 @@ def _read_pack(directory: Path) -> CatalogEntry:
         )
         return CatalogEntry(row, None, summarize_errors(error) + hint, directory)
     # Packs have no incident number.
-    info = msgspec.structs.replace(spec.scenario, number=0)
-    row = IncidentSummary(0, info.slug, info.family, info.mechanism, spec.report)
-    return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)
+    spec = msgspec.structs.replace(spec, scenario=msgspec.structs.replace(spec.scenario, number=0))
+    return CatalogEntry(summarize_spec(spec), spec, pack=directory)

@@ -10,6 +10,7 @@ import re
 import shutil
 import sys
 from collections.abc import Callable
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -191,3 +192,20 @@ def test_lookup_of_one_incident_does_not_list_the_others(folder: Path, monkeypat
 def test_path_or_misspelling_selects_no_builtin_incident(slug: str) -> None:
     with pytest.raises(UsageError, match="unknown incident"):
         catalog.incident_file(slug, "oracle.py")
+
+
+@pytest.mark.parametrize(("number", "slug_of_number"), [(25, "my-lock"), (1, "split-brain-scheduler")])
+def test_copied_incident_needs_no_report_row(number, slug_of_number, folder):
+    file = folder / "election/my_lock/incident.toml"
+    file.parent.mkdir()
+    text = (folder / SPOILT).read_text().replace('slug = "stale-lock-holder"', 'slug = "my-lock"')
+    file.write_text(re.sub(r"(?m)^(n|number) = 2$", rf"\1 = {number}", text))
+    assert catalog.find_entry("my-lock").spec.scenario.number == number
+    assert catalog.resolve_incident(str(number)) == slug_of_number
+    assert catalog.resolve_incident(str(file.parent)) == "my-lock"
+    families = [entry.row.family for entry in catalog.list_entries()]
+    assert (len(families), len(list(groupby(families)))) == (25, 7)
+
+    file.write_text("oops")
+    with pytest.raises(UsageError, match=r"my_lock/incident\.toml:1: "):
+        catalog.find_entry("my-lock")

@@ -50,10 +50,9 @@ def complete_incident(ctx: click.Context, param: click.Parameter, incomplete: st
     """Complete the slug of a built-in or configured incident, or else a directory."""
     from click.shell_completion import CompletionItem
 
-    from scenarios.catalog import load_pack_specs
-    from scenarios.original_reports import load_incident_summaries
+    from scenarios.catalog import builtin_summaries, load_pack_specs
 
-    slugs = [*(row.slug for row in load_incident_summaries()), *(spec.slug for spec in load_pack_specs())]
+    slugs = [*(row.slug for row in builtin_summaries()), *(spec.slug for spec in load_pack_specs())]
     matches = [CompletionItem(slug) for slug in slugs if slug.startswith(incomplete)]
     return matches or [CompletionItem(incomplete, type="dir")]
 

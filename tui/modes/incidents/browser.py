@@ -16,8 +16,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.catalog import CatalogEntry as ListedIncident
-from scenarios.catalog import errors_without_entry, find_entry, list_entries, scan_packs, scan_specs
-from scenarios.original_reports import load_incident_summaries
+from scenarios.catalog import builtin_summaries, errors_without_entry, find_entry, list_entries, scan_packs, scan_specs
 from scenarios.verdict.verdicts import find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
@@ -91,7 +90,7 @@ class IncidentBrowser:
         The catalog includes user-supplied incidents, because the UI deselects an incident that the catalog lacks.
         """
         if not self.view.catalog:
-            rows = (*load_incident_summaries(), *(entry.row for entry in scan_packs()[0]))
+            rows = (*builtin_summaries(), *(entry.row for entry in scan_packs()[0]))
             self.publish(
                 replace(
                     self.view,
