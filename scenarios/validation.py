@@ -52,8 +52,10 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
         text = read_spec_text(directory / SPEC_FILE)
     except UsageError as error:
         return Validation(display_path(directory), "", False, (_parse_problem(file, str(error)),))
-    checked = msgspec.structs.replace(check_spec(text, file), line_numbers=line_by_key(text))
+    checked = check_spec(text, file)
     spec = checked.spec
+    if spec is not None:  # otherwise the text may exceed the limits of the TOML parser
+        checked = msgspec.structs.replace(checked, line_numbers=line_by_key(text))
     problems = list(checked.problems)
     if spec is not None and spec.slug in paths_by_slug:
         problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {paths_by_slug[spec.slug]}"))

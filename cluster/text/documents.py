@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from cluster.core.errors import UNDECODABLE, UsageError
-from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX
+from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX, TOML_KEY_CHARS_MAX
 from cluster.text.plaintext import locate_json_error
 
 T = TypeVar("T")
@@ -64,12 +64,26 @@ def parse_toml(text: str) -> dict[str, Any]:
 
     last_statement_line = _scan_toml(text)
     try:
-        return tomllib.loads(text)
+        document = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
         # Before Python 3.14 the position is available only as part of the message.
         reason, _, position = str(error).rpartition(" (at ")
         line, column = map(int, re.findall(r"\d+", position) or (last_statement_line, 0))
         raise TomlSyntaxError(line, column, reason) from None
+    _check_key_lengths(document, "")
+    return document
+
+
+def _check_key_lengths(value: object, path: str) -> None:
+    """Validators build the full path of every key, so a long table name would multiply the size of the document."""
+    if len(path) > TOML_KEY_CHARS_MAX:
+        raise DocumentError(0, f"the key {path[:30]!r}… exceeds the limit of {TOML_KEY_CHARS_MAX} characters")
+    if isinstance(value, dict):
+        for key, item in value.items():
+            _check_key_lengths(item, f"{path}.{key}" if path else key)
+    elif isinstance(value, list):
+        for item in value:
+            _check_key_lengths(item, path)
 
 
 def _toml_tokens(text: str) -> Iterator[tuple[str, str, int]]:

@@ -36,6 +36,7 @@ NUMBER_DIGITS_MAX: Final = 40
 HISTORY_VALUE_DIGITS_MAX: Final = 4_300  # Python's default limit for converting text to an integer
 SPEC_NUMBER_MAX: Final = 2**64 - 1  # the magnitude of a number in an incident spec
 TOML_ITEMS_MAX: Final = 100_000
+TOML_KEY_CHARS_MAX: Final = 512  # including the names of the enclosing tables
 JSON_ITEMS_MAX: Final = 8_000_000
 
 # Server files, which define a cluster of real servers such as etcd.

@@ -178,6 +178,7 @@ def _limits() -> Iterator[str]:
         ("TOML, JSON, EDN", "nesting depth, including the parts of a dotted key", str(limits.NESTING_MAX)),
         ("TOML, JSON documents", "digits in a number (except in incident records)", str(limits.NUMBER_DIGITS_MAX)),
         ("TOML", "keys and values", f"{limits.TOML_ITEMS_MAX:,}"),
+        ("TOML", "characters in a key, including the names of its tables", str(limits.TOML_KEY_CHARS_MAX)),
         ("JSON documents, files in a run directory", "values", f"{limits.JSON_ITEMS_MAX:,}"),
         (
             "gzip data",

@@ -236,7 +236,7 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
             if len(complaints) >= WARNINGS_MAX:
                 return {}, complaints
             if not isinstance(error, TomlSyntaxError):
-                return {}, [*complaints, f"{path}:{error.line}: {error.reason}; ignoring the file"]
+                return {}, [*complaints, f"{error.location(str(path))}: {error.reason}; ignoring the file"]
             number = error.line
             line = lines[number - 1]
             expected = f'expected one NAME = "VALUE" line per setting{look_alike_hint(line)}'

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -28,6 +29,29 @@ def test_new_incident_is_valid(name, slug, capsys):
     assert run(["new", name, "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["slug"] == slug
     assert errors_of(name, capsys) == []
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("a." * 10_000 + "a = 1", "nested deeper than the limit"),
+        ('"' + "a." * 10_000 + '" = 1', "exceeds the limit of 512 characters"),
+        (f"[{'a' * 50_000}]\n" + "".join(f"k{i} = 1\n" for i in range(2_000)), "exceeds the limit of 512 characters"),
+        ("x = '''\"\"\"\n" + "a." * 10_000 + "a = 1\n'''", "unknown key"),
+    ],
+    ids=["dotted key", "quoted key", "long table name", "key inside a string"],
+)
+def test_spec_with_a_long_key_is_rejected_in_little_memory(text, reason, capsys):
+    errors_of(write_minimal("a"), capsys)  # imports the modules
+    Path("a/incident.toml").write_text(text)
+    tracemalloc.start()
+    try:
+        errors = errors_of("a", capsys)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert any(reason in error["message"] for error in errors)
+    assert peak < 20_000_000
 
 
 def test_scaffold_has_every_file_of_the_template():
