@@ -19,7 +19,15 @@ from cluster.check.models import Value
 from cluster.check.operations import Operations, build_operations, build_operations_streaming
 from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
-from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_non_register
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.loading import (
+    detect_workload,
+    load_operations,
+    peek_is_non_register,
+    restore_poll_results,
+    warn_if_unfinished,
+)
+from cluster.check.workloads.log_records import is_unrecorded
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.check.workloads.result import reject_warnings
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -132,12 +140,18 @@ def _check_workload(
     history: OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> WorkloadReport:
     with observer.loading():
-        operations = load_operations(observer.track_reading(history.entries), history.skipped)
+        operations = load_operations(
+            observer.track_reading(history.entries), history.skipped, is_jepsen=history.is_jepsen
+        )
         workload = options.workload or detect_workload(operations)
+        if workload == "kafka" and any(map(is_unrecorded, operations)):
+            _restore_final_polls(history.path, operations, observer)
         _reject_unused_options(history.display_name, workload, options)
         observer.start_workload_check(len(operations))
         recorded_models = history.recorded_workload.consistency if history.recorded_workload else ()
         result = check_workload(workload, operations, options.consistency or recorded_models)
+    if history.recorded_workload is None:
+        result = warn_if_unfinished(result, operations)
     if options.strict:
         result = reject_warnings(result)
     return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
@@ -170,6 +184,19 @@ def _reject_unused_options(source: str, workload: str, options: CheckOptions) ->
     if workload != REGISTER_WORKLOAD and (options.model or options.initial != UNSTATED):
         option = "--model" if options.model else "--initial"
         raise UsageError(f"{source}: {option} applies only to registers, not to workload {workload}: omit it")
+
+
+def _restore_final_polls(path: str, operations: list[Operation], observer: CheckObserver) -> None:
+    """Take the poll results that Maelstrom omits from `history.edn` from the `history.txt` beside it, if possible."""
+    copy_path = Path(path).parent / "history.txt"
+    if Path(path).name != "history.edn" or not copy_path.is_file():
+        return
+    try:
+        with translate_errors(str(copy_path)):
+            copy = open_history_file(str(copy_path), "", observer.warn)
+            restore_poll_results(operations, load_operations(copy.entries, copy.skipped))
+    except UsageError as error:
+        observer.warn(f"cannot read the results of the final polls: {error}")
 
 
 def _load_registers(history: OpenHistory, options: CheckOptions, observer: CheckObserver) -> Operations:

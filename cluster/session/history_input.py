@@ -39,6 +39,7 @@ class OpenHistory(NamedTuple):
     skipped: SkipReasons  # why input was skipped; it grows as `entries` is consumed
     recorded_workload: RecordedWorkload | None  # None unless the source is a recording
     parser: Iterator[HistoryEntry]  # the original `entries`, kept for `close` in case a caller wraps `entries`
+    is_jepsen: bool = False  # whether the history is in one of Jepsen's formats
 
     def close(self) -> None:
         """Free the text of a partly read history."""
@@ -58,32 +59,15 @@ def source_name(path: str) -> str:
 def open_history_file(path: str, format_name: str, warn: Callable[[str], None]) -> OpenHistory:
     """Open a history file or a recording, or standard input if `path` is "-".
 
-    If `format_name` is "", detect the format.
-    """
-    skipped = SkipReasons()
-    entries, recorded_workload = _read_entries(path, format_name, skipped, warn)
-    return OpenHistory(path, entries, skipped, recorded_workload, parser=entries)
-
-
-def open_history_text(text: str, format_name: str) -> OpenHistory:
-    """Open the history in `text`. If `format_name` is "", detect the format."""
-    skipped = SkipReasons()
-    entries = parse_entries(text, format_name, skipped)
-    return OpenHistory("", entries, skipped, None, parser=entries)
-
-
-def _read_entries(
-    path: str, format_name: str, skipped: SkipReasons, warn: Callable[[str], None]
-) -> tuple[Iterator[HistoryEntry], RecordedWorkload | None]:
-    """Return a history's entries, and its workload and consistency models if it is a recording (else None).
-
-    The input text is freed after the last entry has been read.
+    If `format_name` is "", detect the format. The input text is freed after the last entry has been read.
     """
     if Path(path).is_dir():
         inside = next((str(file) for name in _JEPSEN_HISTORY_FILES if (file := Path(path, name)).is_file()), "")
         raise UsageError(f"{path} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
     if path != "-" and starts_with(path, RECORDING_MAGIC):
-        return _read_recording(path, skipped, warn)
+        skipped = SkipReasons()
+        entries, recorded_workload = _read_recording(path, skipped, warn)
+        return OpenHistory(path, entries, skipped, recorded_workload, parser=entries)
     data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check)
     if data.startswith(RECORDING_MAGIC):
         if path == "-" or not Path(path).is_file():
@@ -91,7 +75,20 @@ def _read_entries(
         raise UsageError(f"{path} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN_MAGIC):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return parse_entries(_decode(data, format_name), format_name, skipped), None
+    text = _decode(data, format_name)
+    format_name = format_name or detect_format(text)
+    # In the other formats, a cut record is a syntax error. Here, `:ok :read 12` may have been `:ok :read 123`.
+    if format_name == "jepsen-log" and not text.rstrip(" \t").endswith(("\n", "\r")):
+        warn(f"{source_name(path)}: the last line has no line break, so the file may be truncated")
+    return open_history_text(text, format_name)._replace(path=path)
+
+
+def open_history_text(text: str, format_name: str) -> OpenHistory:
+    """Open the history in `text`. If `format_name` is "", detect the format."""
+    skipped = SkipReasons()
+    format_name = format_name or detect_format(text)
+    entries = parse_entries(text, format_name, skipped)
+    return OpenHistory("", entries, skipped, None, parser=entries, is_jepsen=format_name != "jsonl")
 
 
 def _decode(data: bytes, format_name: str) -> str:

@@ -3,7 +3,7 @@
 A record is one invocation or completion, such as `{"process": 0, "type": "ok", "f": "read", "value": 3}`. Its fields:
 - `process`: a number or a name. The process `nemesis` injects faults, and all others are clients.
 - `type`: invoke, ok, fail or info.
-- `f`: the operation name.
+- `f`: the operation name. A transaction may omit it, as in Elle's examples.
 - `value`: the value read, written or appended; `[expected, new]` for cas.
 - Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
@@ -28,6 +28,7 @@ from cluster.check.formats.entry import (
     parse_kind,
     parse_process,
 )
+from cluster.check.formats.unsupported_models import SAMPLE_ENTRIES, is_transaction, reject_unsupported_model
 from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
@@ -40,6 +41,7 @@ FINAL_FIELDS = ("final", "final?", "seek-to-beginning?")
 UNKNOWN_FIELD_PREFIX = "fields called "
 # Added to the label if the field looks like a misnamed `time`, to warn that the records are checked in file order.
 MISNAMED_TIME_SUFFIX = ", so that the lines' order counts"
+_FLAGS = {"true": True, "1": True, "false": False, "0": False, "nil": False}
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
 _KEY_LIKE_FIELDS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
 # Likely misnamings of `time`.
@@ -65,6 +67,10 @@ class RecordParser:
         self.operation_names: dict[str, str] = {}
         self.processes: dict[int | str, str] = {}
         self._has_operation = False
+        self._omits_f = False
+        # Operations without a process are an error. It is raised after a few of them, which may reveal the model.
+        self._anonymous: list[HistoryEntry] = []
+        self._anonymous_hint = ""
         self._markers = 0
         self._marker_line = 0  # the line of the first marker, and its fields
         self._marker_fields: list[str] = []
@@ -74,6 +80,7 @@ class RecordParser:
 
     def finish(self) -> None:
         """Raise `Malformed` if the history has only markers, or if none of its successful reads has a result."""
+        self._reject_anonymous()
         if self._valueless_read_line and not self.has_read_value:
             raise Malformed(
                 self._valueless_read_line,
@@ -94,7 +101,7 @@ class RecordParser:
         unknown: list[str] = []
         is_final = False
         if not record.keys() <= FIELDS:
-            is_final = any(flag is True and name.strip(' :"').lower() in FINAL_FIELDS for name, flag in record.items())
+            is_final = _parse_final_flags(record, line)
             record, unknown = self._split_known_fields(record, line)
         process = record.get("process")
         if process is None:
@@ -105,7 +112,9 @@ class RecordParser:
             name = self._parse_process(process, line)
         if name == NEMESIS:
             return self._parse_nemesis_record(record, line)
-        self._has_operation = True
+        if not self._has_operation:
+            self._reject_anonymous()
+            self._has_operation = True
         for field in unknown:
             # Skipping a misnamed key would cause all keys to be checked as one register.
             if field.lower() in _KEY_LIKE_FIELDS and "key" not in record:
@@ -117,8 +126,8 @@ class RecordParser:
             self._count_unknown_field(
                 field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else MISNAMED_TIME_SUFFIX
             )
-        spelling = extract_name(record.get("f"))
-        kind = extract_name(record.get("type"))
+        spelling = extract_name(record.get("f")) or self._infer_operation_name(record, line)
+        kind = extract_name(record.get("type")) or _reject_non_name(record, "type", line)
         value = record.get("value")
         key = record.get("key")
         if value is None and unknown and "value" not in record:
@@ -138,7 +147,7 @@ class RecordParser:
             time_ns=time_ns
             if time_ns is None
             else parse_integer(time_ns, "time (in nanoseconds)", line, _OMIT_TIME_HINT),
-            node=intern(extract_name(node)) if node else "",
+            node="" if node is None else intern(node if type(node) is str else extract_name(node) or edn_text(node)),
             error="" if error is None else intern(extract_name(error) or edn_text(error)),
             is_final=is_final,
         )
@@ -147,6 +156,12 @@ class RecordParser:
             # `MissingValue`).
             self._track_read_result(line, has_value="value" in record or bool(unknown))
         return entry
+
+    def _infer_operation_name(self, record: dict[str, Any], line: int) -> str:
+        """Return "txn" for a transaction without `f` and for such records after it, and otherwise ""."""
+        _reject_non_name(record, "f", line)
+        self._omits_f = self._omits_f or is_transaction(record.get("value"))
+        return "txn" if self._omits_f else ""
 
     def _track_read_result(self, line: int, *, has_value: bool) -> None:
         """Record whether a successful read has a result. `finish` rejects a history if all such reads lack one."""
@@ -195,7 +210,12 @@ class RecordParser:
         """Count a record that has no process as skipped. Raise `Malformed` if it looks like an operation."""
         kind = extract_name(record.get("type")).strip().lower()
         if kind in ("invoke", "ok", "fail") or (record.get("f") is not None and kind != "info"):
-            raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown_fields)}")
+            f = extract_name(record.get("f"))
+            self._anonymous.append(HistoryEntry(line=line, kind=kind, process=None, f=f, value=record.get("value")))
+            self._anonymous_hint = self._anonymous_hint or _other_fields_hint(unknown_fields)
+            if self._has_operation or len(self._anonymous) == SAMPLE_ENTRIES:
+                self._reject_anonymous()
+            return
         self._skipped["records without a process"] += 1
         if not self._marker_line:
             self._marker_line = line
@@ -203,6 +223,11 @@ class RecordParser:
         self._markers += 1
         if not self._has_operation and self._markers > HISTORY_PREAMBLE_RECORDS_MAX:
             self.finish()
+
+    def _reject_anonymous(self) -> None:
+        if self._anonymous:
+            reject_unsupported_model(self._anonymous)
+            raise Malformed(self._anonymous[0].line, f"record has no `process` (the client id).{self._anonymous_hint}")
 
     def _parse_nemesis_record(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
         """Return the entry for a nemesis record that empties the store. Count any other nemesis record as skipped."""
@@ -219,6 +244,26 @@ class RecordParser:
         if len(self._unknown_field_reasons) < _UNKNOWN_FIELDS_MAX:
             self._unknown_field_reasons.add(reason)
         self._skipped[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1
+
+
+def _parse_final_flags(record: dict[str, Any], line: int) -> bool:
+    is_final = False
+    for written_name, value in record.items():
+        name = written_name.strip(' :"').lower()
+        if name in FINAL_FIELDS:
+            flag = _FLAGS.get((extract_name(value) or edn_text(value)).lower())
+            if flag is None:
+                raise Malformed(line, f"`{name}` must be true or false, not {edn_text(value)[:40]}")
+            is_final |= flag
+    return is_final
+
+
+def _reject_non_name(record: dict[str, Any], field_name: str, line: int) -> str:
+    """Raise `Malformed` if a field that should hold a name has another type. Return "" if it is missing or empty."""
+    value = record.get(field_name)
+    if value is not None and value != "":
+        raise Malformed(line, f"`{field_name}` must be a name, not {edn_text(value)[:40]}")
+    return ""
 
 
 def _other_fields_hint(unknown_fields: list[str]) -> str:

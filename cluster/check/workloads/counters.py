@@ -5,13 +5,19 @@ sum of all acknowledged adds plus some subset of the indefinite adds. Any other 
 
 An *indefinite* add may or may not have taken effect. An add also counts as indefinite if it was acknowledged after the
 first final read began.
+
+If no read is marked as final, the history may come from Jepsen's `counter` test, which bounds every read of a grow-only
+counter. A read above the sum of all attempted adds is the anomaly `excess-total`. A read below the sum of the
+acknowledged adds is only the warning `stale-read`, because an eventually consistent counter allows it.
 """
 
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Sequence
+from itertools import accumulate
 
 from cluster.check.workloads.final_reads import select_final_reads
 from cluster.check.workloads.history import NEVER, Operation
@@ -21,6 +27,9 @@ from cluster.check.workloads.values import malformed_value
 # The most bits in the bitset of `SubsetSums`. It has one bit per possible sum, in steps of the greatest common divisor
 # of the integers.
 SUM_RANGE_MAX = 1_000_000
+# Well below Python's limit for converting an integer to text, so that a sum of deltas can be printed too.
+_DELTA_DIGITS_MAX = 4_000
+_DELTA_BOUND = 10**_DELTA_DIGITS_MAX
 
 
 class SubsetSums:
@@ -62,11 +71,37 @@ def _build_bitset(magnitudes: Sequence[int]) -> int:
 def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
     """Check a counter whose adds must not be negative."""
     for operation in operations:
-        if operation.f == "add" and _parse_integer(operation.value, operation.line, "delta") < 0:
+        if operation.f == "add" and _parse_delta(operation) < 0:
             raise malformed_value(
                 operation.line, "delta", operation.value, "at least 0 (pn-counter allows negative deltas)"
             )
-    return check_counter(operations)
+    result = check_counter(operations)
+    if result.anomalies or any(operation.is_final for operation in operations):
+        return result
+    log = AnomalyLog()
+    warnings = AnomalyLog()
+    has_observed_add = _check_bounds(operations, log, warnings)
+    # Reads that are all up to date need no final read. But if the history names nodes, each must show convergence.
+    is_up_to_date = has_observed_add and not warnings.anomalies() and not any(one.node for one in operations)
+    reason = None if result.reason is Reason.NO_FINAL_READ and is_up_to_date else result.reason
+    return build_result(log.anomalies(), reason, result.metrics, warnings.anomalies())
+
+
+def _check_bounds(operations: Sequence[Operation], log: AnomalyLog, warnings: AnomalyLog) -> bool:
+    """Check each read against the adds before it. Return whether some read followed an acknowledged increment."""
+    attempted = [one for one in operations if one.f == "add" and one.outcome != "fail"]
+    acknowledged = sorted((add for add in attempted if add.outcome == "ok"), key=lambda add: add.completed_at)
+    attempted_sums = [0, *accumulate(map(_parse_delta, attempted))]
+    acknowledged_sums = [0, *accumulate(map(_parse_delta, acknowledged))]
+    lowest = 0
+    for read, total in _parse_totals(operations).items():
+        lowest = acknowledged_sums[bisect_left(acknowledged, read.invoked_at, key=lambda add: add.completed_at)]
+        highest = attempted_sums[bisect_left(attempted, read.completed_at, key=lambda add: add.invoked_at)]
+        if total > highest:
+            log.add("excess-total", read, value=total, attempted=highest)
+        elif total < lowest:
+            warnings.add("stale-read", read, value=total, acknowledged=lowest)
+    return lowest > 0
 
 
 def check_counter(operations: Sequence[Operation]) -> Result:
@@ -77,7 +112,7 @@ def check_counter(operations: Sequence[Operation]) -> Result:
     acknowledged = 0
     indefinite = []
     for add in adds:
-        delta = _parse_integer(add.value, add.line, "delta")
+        delta = _parse_delta(add)
         if add.outcome == "ok" and add.completed_at < reads_start:
             acknowledged += delta
         elif add.outcome != "fail":
@@ -86,8 +121,9 @@ def check_counter(operations: Sequence[Operation]) -> Result:
     sums = SubsetSums(indefinite)
     log = AnomalyLog()
     doubt = final.inconclusive_reason
+    totals = _parse_totals(operations)
     for read in final.reads:
-        total = _parse_integer(read.result, read.completion_line, "read result")
+        total = totals[read]
         is_possible = sums.contains(total - acknowledged)
         if is_possible is None:
             doubt = Reason.TOO_MANY_SUMS
@@ -107,6 +143,18 @@ def check_counter(operations: Sequence[Operation]) -> Result:
         "final_reads": len(final.reads),
     }
     return build_result(log.anomalies(), doubt, metrics)
+
+
+def _parse_totals(operations: Sequence[Operation]) -> dict[Operation, int]:
+    reads = (operation for operation in operations if operation.f == "read" and operation.outcome == "ok")
+    return {read: _parse_integer(read.result, read.completion_line, "read result") for read in reads}
+
+
+def _parse_delta(add: Operation) -> int:
+    delta = _parse_integer(add.value, add.line, "delta")
+    if abs(delta) >= _DELTA_BOUND:
+        raise malformed_value(add.line, "delta", delta, f"at most {_DELTA_DIGITS_MAX:,} digits")
+    return delta
 
 
 def _parse_integer(value: object, line: int, description: str) -> int:

@@ -15,8 +15,8 @@ A JSON array may be a Python list or a tuple.
                      read                    null                    integer
     kafka            send                    [["send", key, msg]]    [["send", key, [offset, msg]]]
                      poll                    [["poll"]]              [["poll", {key: [[offset, msg], …]}]]
-                     assign, subscribe       [key, …]                ignored; the process's next poll may start anywhere
-                     crash                   null                    ignored; the same effect as `assign`
+                     assign, subscribe       [key, …]                ignored; see `Operation.keeps_positions`
+                     crash                   null                    ignored; the process's next poll may start anywhere
                      commit_offsets          {key: offset}           ignored
                      list_committed_offsets  [key, …]                {key: offset}
     txn-list-append  txn                     [["append", key, element], ["r", key, null], …]    with reads filled in
@@ -49,6 +49,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         result: The value of an `ok` completion.
         completed_at: The position of an `ok` or `fail` completion, otherwise `NEVER`.
         completion_line: Like `line`, for the completion; 0 if there is none.
+        keeps_positions: Whether a Kafka `assign` keeps the client's position in the keys that stay assigned.
     """
 
     process: str
@@ -64,6 +65,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     completed_at: int = NEVER
     completion_line: int = 0
     completed_ns: int | None = None
+    keeps_positions: bool = False
 
 
 class History:

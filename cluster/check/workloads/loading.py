@@ -13,12 +13,18 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from cluster.check.formats.edn import EdnError, EdnSet, Keyword, Symbol, edn_text, parse_single_value
 from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons
 from cluster.check.formats.order import sort_entries
 from cluster.check.formats.records import FINAL_FIELDS, UNKNOWN_FIELD_PREFIX
+from cluster.check.formats.unsupported_models import SAMPLE_ENTRIES, reject_unsupported_model
 from cluster.check.workloads.history import History, Operation, Outcome
+from cluster.check.workloads.independent import has_keys, strip_key
+from cluster.check.workloads.log_records import is_unrecorded
 from cluster.check.workloads.registry import WORKLOADS
+from cluster.check.workloads.result import Anomaly, Result
 from cluster.check.workloads.values import is_array
 
 _PEEKED_MAX = 20_000  # the most entries that `peek_is_non_register` examines
@@ -33,21 +39,24 @@ def peek_is_non_register(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterato
     """Detect from its first entries whether a history belongs to a non-register workload.
 
     The first operation other than a read decides. Return the result and an iterator over all entries, including the
-    consumed ones. Use that iterator in place of `entries`.
+    consumed ones. Use that iterator in place of `entries`. Raise `Malformed` for a model that is not supported.
     """
-    peeked = []
-    for entry in islice(entries, _PEEKED_MAX):
+    peeked = list(islice(entries, SAMPLE_ENTRIES))
+    reject_unsupported_model(peeked)
+    f = next((entry.f for entry in peeked if entry.f != _READ), _READ)
+    while f == _READ and len(peeked) < _PEEKED_MAX and (entry := next(entries, None)) is not None:
         peeked.append(entry)
-        if entry.f != _READ:
-            return entry.f in _NON_REGISTER_OPERATION_NAMES, chain(peeked, entries)
-    return False, chain(peeked, entries)
+        f = entry.f
+    return f != _READ and f in _NON_REGISTER_OPERATION_NAMES, chain(peeked, entries)
 
 
-def load_operations(entries: Iterable[HistoryEntry], skipped: SkipReasons) -> list[Operation]:
+def load_operations(
+    entries: Iterable[HistoryEntry], skipped: SkipReasons, *, is_jepsen: bool = False
+) -> list[Operation]:
     """Pair each invocation with its completion, in history order. Raise `Malformed` for an invalid history.
 
-    `skipped` counts the input that the parser ignored. Its counts of the fields `final` and `final?` are deleted,
-    because these workloads do use those fields.
+    `skipped` counts the input that the parser ignored. Its counts of the `FINAL_FIELDS` are deleted, because these
+    workloads do use those fields. `is_jepsen` says that Jepsen's clients wrote the history.
     """
     remaining = sort_entries(list(entries))
     remaining.reverse()  # popping frees each entry once it is converted
@@ -58,6 +67,7 @@ def load_operations(entries: Iterable[HistoryEntry], skipped: SkipReasons) -> li
             raise Malformed(entry.line, "`key` fields and resets are supported only in register histories")
         value = _to_json(entry.value)
         if entry.kind == "invoke":
+            _check_invocation(entry)
             operation = history.invoke(entry.process, entry.f, value, time_ns=entry.time_ns, line=entry.line)
         else:
             outcome = _OUTCOMES[entry.kind]
@@ -65,9 +75,15 @@ def load_operations(entries: Iterable[HistoryEntry], skipped: SkipReasons) -> li
             _check_completion(operation, entry)
         operation.node = entry.node or operation.node
         operation.is_final |= entry.is_final
+        operation.keeps_positions = is_jepsen and entry.f == "assign" and not operation.is_final
     for field in FINAL_FIELDS:
         del skipped[f"{UNKNOWN_FIELD_PREFIX}{field}"]
     return history.operations
+
+
+def _check_invocation(entry: HistoryEntry) -> None:
+    if entry.f in ("add", "broadcast", "echo") and isinstance(entry.value, MissingValue):
+        raise Malformed(entry.line, f"{entry.f} has no `value`: is it in the field `{entry.value.candidate_field}`?")
 
 
 def _check_completion(operation: Operation, entry: HistoryEntry) -> None:
@@ -79,6 +95,27 @@ def _check_completion(operation: Operation, entry: HistoryEntry) -> None:
         )
     if entry.kind == "ok" and entry.f in (_READ, "generate", "echo") and isinstance(entry.value, MissingValue):
         raise Malformed(entry.line, f"{entry.f} returned ok without a value: record its result in `value`")
+
+
+def restore_poll_results(operations: Sequence[Operation], copy: Sequence[Operation]) -> None:
+    """Fill in the unrecorded results of polls from `copy`, if it has the same operations in the same order."""
+    if list(map(_summarize, operations)) == list(map(_summarize, copy)):
+        for operation, twin in zip(operations, copy, strict=True):
+            if is_unrecorded(operation):
+                operation.result = twin.result
+
+
+def _summarize(operation: Operation) -> tuple[Any, ...]:
+    result = operation.result if operation.f == "send" else None
+    return operation.process, operation.f, operation.completed_at, operation.outcome, result
+
+
+def warn_if_unfinished(result: Result, operations: Sequence[Operation]) -> Result:
+    """Add a warning for operations without a result record. Jepsen records a result for every operation."""
+    unfinished = [operation for operation in operations if not operation.completion_line]
+    if not unfinished:
+        return result
+    return replace(result, warnings=(*result.warnings, Anomaly("unfinished", (unfinished[-1],), count=len(unfinished))))
 
 
 def _to_json(value: Any) -> Any:
@@ -121,11 +158,16 @@ def detect_workload(operations: Sequence[Operation]) -> str:
         return "txn-list-append" if _is_list_append(operations) else "txn-rw-register"
     if f != "add":
         return next(name for name, workload in WORKLOADS.items() if f in workload.functions)
+    if has_keys(operations):
+        operations = [strip_key(operation) for operation in operations]
     results = (operation.result for operation in operations if operation.f == _READ)
-    if is_array(next((result for result in results if result is not None), ())):
+    result = next((result for result in results if result is not None), None)
+    values = [operation.value for operation in operations if operation.f == "add"]
+    is_numeric = all(type(value) in (int, float) for value in values)
+    # Without a read, rely on the fact that clients add each element to a set only once.
+    if is_array(result) or (result is None and not (is_numeric and len(set(values)) < len(values))):
         return "g-set"
-    deltas = (operation.value for operation in operations if operation.f == "add")
-    return "pn-counter" if any(isinstance(delta, int | float) and delta < 0 for delta in deltas) else "g-counter"
+    return "pn-counter" if is_numeric and min(values) < 0 else "g-counter"
 
 
 def _is_list_append(operations: Sequence[Operation]) -> bool:

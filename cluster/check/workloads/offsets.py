@@ -30,6 +30,7 @@ from cluster.check.workloads.history import NEVER, Operation
 from cluster.check.workloads.log_records import (
     LogRecord,
     is_unrecorded,
+    parse_keys,
     parse_poll_results,
     parse_send_requests,
     parse_send_results,
@@ -142,9 +143,13 @@ class _LogChecker:
             process = operation.process
             if operation.f == "subscribe" or (operation.f == "assign" and operation.outcome == "ok"):
                 is_subscribed[process] = operation.f == "subscribe"
-            # A rebalance can move a subscriber at any time. Maelstrom's client advances even if its poll then fails.
-            is_failed_poll = operation.f == "poll" and operation.outcome != "ok"
-            if operation.f in _REPOSITIONING_FUNCTIONS or is_failed_poll or is_subscribed.get(process):
+            is_indefinite_poll = operation.f == "poll" and operation.outcome == "info"
+            if operation.keeps_positions:
+                if operation.outcome != "fail":
+                    kept = positions.get(process, {})
+                    positions[process] = {key: kept[key] for key in parse_keys(operation) if key in kept}
+            # A rebalance can move a subscriber at any time.
+            elif operation.f in _REPOSITIONING_FUNCTIONS or is_indefinite_poll or is_subscribed.get(process):
                 positions.pop(process, None)
             position = positions.setdefault(process, {})
             for record in self._polls.get(operation, ()):

@@ -15,6 +15,7 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.counters import check_counter, check_grow_only_counter
 from cluster.check.workloads.echo import check_echo
 from cluster.check.workloads.history import Operation
+from cluster.check.workloads.independent import check_each_key
 from cluster.check.workloads.offsets import LOG_FUNCTIONS, check_logs
 from cluster.check.workloads.result import Reason, Result, Verdict
 from cluster.check.workloads.sets import check_set
@@ -37,13 +38,17 @@ def _without_models(check: Callable[[Sequence[Operation]], Result]) -> Checker:
     return lambda operations, _models: check(operations)
 
 
+def _key_by_key(check: Callable[[Sequence[Operation]], Result]) -> Checker:
+    return lambda operations, _models: check_each_key(check, operations)
+
+
 WORKLOADS = {
     "echo": Workload(("echo",), _without_models(check_echo)),
     "unique-ids": Workload(("generate",), _without_models(check_unique_ids)),
-    "broadcast": Workload(("broadcast", "read"), _without_models(check_set)),
-    "g-set": Workload(("add", "read"), _without_models(check_set)),
-    "g-counter": Workload(("add", "read"), _without_models(check_grow_only_counter)),
-    "pn-counter": Workload(("add", "read"), _without_models(check_counter)),
+    "broadcast": Workload(("broadcast", "read"), _key_by_key(check_set)),
+    "g-set": Workload(("add", "read"), _key_by_key(check_set)),
+    "g-counter": Workload(("add", "read"), _key_by_key(check_grow_only_counter)),
+    "pn-counter": Workload(("add", "read"), _key_by_key(check_counter)),
     "kafka": Workload(LOG_FUNCTIONS, _without_models(check_logs)),
     "txn-list-append": Workload(("txn",), check_list_append),
     "txn-rw-register": Workload(("txn",), check_rw_register),

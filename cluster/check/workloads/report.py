@@ -25,11 +25,14 @@ _VALUE_CHARS_MAX = 160
 _ANOMALY_TEMPLATES = {
     "wrong-echo": "sent {sent}, received {received}",
     "duplicate-id": "ID {id} was generated twice",
-    "lost": "acknowledged or read, but missing from a final read: {elements}",
-    "never-added": "a read returned {element}, which no client had added",
+    "lost": "acknowledged or read, but missing from a final read{on_key}: {elements}",
+    "never-added": "a read returned {element}{on_key}, which no client had added",
     "aborted-read": "{element}{on_key} was read although its write failed",
     "duplicate": "{element}{on_key} appears more than once",
-    "wrong-total": "a final read returned {value}, but the acknowledged adds sum to {acknowledged}",
+    "wrong-total": "a final read returned {value}{on_key}, but the acknowledged adds sum to {acknowledged}",
+    "excess-total": "a read returned {value}{on_key}, but clients had tried to add only {attempted} in all",
+    "stale-read": "a read returned {value}{on_key}, although adds that sum to {acknowledged} had been acknowledged",
+    "unfinished": "an operation has no result record, so the file may be truncated",
     "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
     "never-sent": "a poll returned {element}{on_key}, which no client had sent",
     "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
@@ -182,7 +185,7 @@ def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:
     """Describe a transaction's reads and writes. If there are many, show only those on `relevant_keys`."""
     assert is_array(steps)
     shown = steps if len(steps) <= _STEPS_SHOWN_MAX else [step for step in steps if step[1] in relevant_keys]
-    parts = [f"{name} {format_value(key)} {format_value(value)}" for name, key, value in shown[: 2 * _STEPS_SHOWN_MAX]]
+    parts = [" ".join([name, *map(format_value, rest)]) for name, *rest in shown[: 2 * _STEPS_SHOWN_MAX]]
     if len(parts) < len(steps):
         parts.append(f"{len(steps) - len(parts):,} more steps")
     return "; ".join(parts)

@@ -62,7 +62,7 @@ def check_set(operations: Sequence[Operation]) -> Result:
 def _read_elements(read: Operation) -> tuple[Hashable, ...]:
     """Return the elements of a successful read. Null counts as empty, because Go encodes a nil slice as null."""
     if read.value is not None:
-        raise malformed_value(read.line, "read request", read.value, "null, because the history must have only one set")
+        raise malformed_value(read.line, "read request", read.value, "null, or [key, null] in every read")
     if read.result is None:
         return ()
     if not is_array(read.result):
