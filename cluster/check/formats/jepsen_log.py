@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from sys import intern
 from typing import Any
 
@@ -163,25 +164,35 @@ def _build_entry(process: str, columns: re.Match[str], line_number: int) -> Hist
     rest = columns["rest"]
     if decode_error := describe_undecodable_byte(columns[0].removesuffix(rest)):
         raise Malformed(line_number, decode_error)
-    kind = parse_kind(_strip_quotes(columns["type"]), line_number)
-    f = _strip_quotes(columns["f"]).lower()
-    value, error = _parse_value(rest, kind, line_number)
+    try:
+        kind, f, value, error = _parse_columns(columns["type"], columns["f"], rest)
+    except Malformed as malformed:
+        raise Malformed(line_number, malformed.reason) from None
+    return HistoryEntry(line=line_number, kind=kind, process=intern(process), f=f, value=value, error=error)
+
+
+@lru_cache(maxsize=256)  # Jepsen's register tests draw from five values, so few lines differ in these columns
+def _parse_columns(type_column: str, f_column: str, rest: str) -> tuple[str, str, Any, str]:
+    """Return the kind, operation name, value and error. The caller must add the line number to `Malformed`."""
+    kind = parse_kind(_strip_quotes(type_column), 0)
+    f = intern(_strip_quotes(f_column).lower())
+    value, error = _parse_value(rest, kind)
     if isinstance(value, Keyword) and kind in ("fail", "info") and not error:
-        return HistoryEntry(line=line_number, kind=kind, process=intern(process), f=intern(f), error=value.name)
-    return HistoryEntry(line=line_number, kind=kind, process=intern(process), f=intern(f), value=value, error=error)
+        return kind, f, None, value.name
+    return kind, f, value, error
 
 
-def _parse_value(remaining_text: str, kind: str, line_number: int) -> tuple[Any, str]:
+def _parse_value(remaining_text: str, kind: str) -> tuple[Any, str]:
     """Return the value and the error text that follows it."""
     if not remaining_text.strip():
         return MissingValue("") if kind == "ok" else None, ""
     try:
         value, after = parse_first_value(remaining_text)
     except EdnError as parse_error:
-        raise Malformed(line_number, describe_undecodable_byte(remaining_text) or parse_error.reason) from None
+        raise Malformed(0, describe_undecodable_byte(remaining_text) or parse_error.reason) from None
     if decode_error := describe_undecodable_byte(remaining_text.removesuffix(after)):
-        raise Malformed(line_number, decode_error)
+        raise Malformed(0, decode_error)
     error = after.strip().removeprefix(":")
     if error and (kind == "invoke" or (kind == "ok" and after[0] != "\t")):
-        raise Malformed(line_number, f"unexpected {error[:40]!r} after the value: enclose a compound value in [ and ]")
+        raise Malformed(0, f"unexpected {error[:40]!r} after the value: enclose a compound value in [ and ]")
     return value, error
