@@ -141,10 +141,10 @@ def read_process(pid: int) -> ProcessEntry | None:
     return None
 
 
-def read_proc_file(pid: int, name: str) -> bytes:
+def read_proc_file(pid: int, name: str, bytes_max: int = 4_096) -> bytes:
     """Return the start of Linux's `/proc/PID/NAME`, or b"" if it cannot be read."""
     try:
         with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
-            return file.read(4_096)
+            return file.read(bytes_max)
     except (FileNotFoundError, ProcessLookupError, PermissionError):
         return b""

@@ -58,6 +58,12 @@ def test_daemon_belongs_to_the_tree_of_its_exited_leader(options):
     assert json.loads(output) == {"tree": [True], "owner": "n2", "listens": True, "killed": [True, True]}
 
 
+def test_daemon_is_found_under_a_low_limit_on_file_locks():
+    command = ["bash", "-c", 'ulimit -x 100000 && exec "$@"', "bash", sys.executable, "-c", _DAEMONS, "{}"]
+    output = subprocess.check_output(command, timeout=60)
+    assert json.loads(output) == {"tree": [True], "owner": "n2", "listens": True, "killed": [True, True]}
+
+
 @pytest.fixture
 def bystander():
     with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, process_group=0) as process:
