@@ -57,10 +57,25 @@ def run(payload: bytes) -> None:
     for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(signum, signal.SIG_DFL)  # an ignored signal would stay ignored in the program
     try:
-        os.execvpe(spec.command[0], list(spec.command), _build_environment(spec))
+        _execute(spec.command, _build_environment(spec))
     except OSError as error:
         sys.stderr.write(f"cannot execute {os.fsdecode(spec.command[0])}: {_explain(error, spec.command[0])}\n")
         sys.exit(EXIT_CANNOT_EXECUTE)
+
+
+def _execute(command: tuple[bytes, ...], environment: dict[str, str]) -> None:
+    """Execute a program. Like a shell or the JVM, pass a text file without a #! line to /bin/sh."""
+    try:
+        os.execvpe(command[0], list(command), environment)
+    except OSError as error:
+        path = shutil.which(command[0], path=os.fsencode(environment.get("PATH", os.defpath)))
+        if error.errno != errno.ENOEXEC or path is None:
+            raise
+        with open(path, "rb") as file:
+            if b"\0" in file.read(256):
+                raise
+        os.write(2, b"faultline: %b has no #! line, so /bin/sh runs it\n" % path)
+        os.execve("/bin/sh", [b"/bin/sh", path, *command[1:]], environment)
 
 
 def _create_files(data_dir: Path, files: dict[str, str]) -> None:
@@ -91,7 +106,7 @@ def _build_environment(spec: LaunchSpec) -> dict[str, str]:
 
 def _explain(error: OSError, program: bytes) -> str:
     if error.errno == errno.ENOEXEC:
-        return "unrecognized executable format; a script needs a first line such as #!/usr/bin/env python3"
+        return "unrecognized executable format; check that it was built for this operating system and CPU"
     if error.errno == errno.ENOENT and shutil.which(program):
         return "its interpreter was not found; check its #! line, which must not end with CRLF"
     return error.strerror or str(error)
