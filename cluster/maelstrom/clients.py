@@ -6,6 +6,9 @@ has no effect, so it is recorded as `fail` instead of `info`.
 
 The history identifies a client by a *process number*, which is unrelated to operating system processes. Each number has
 at most one unfinished operation, so a client takes a new number after a timeout or an `info` outcome.
+
+As in Maelstrom, the first response to a request counts, and no response is a violation by itself: a later or unmatched
+one is ignored, and a malformed one leaves the outcome unknown. Each causes a warning.
 """
 
 from __future__ import annotations
@@ -31,8 +34,8 @@ from cluster.maelstrom.message import (
     quote_value,
 )
 from cluster.maelstrom.outbox import Clock, Outbox
-from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.maelstrom.workloads.base import Client, Operation, Workload
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
 
 # How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
 # writes to slow nodes would have an unknown outcome. An unlimited wait would stall the checker, which reads the history
@@ -77,6 +80,8 @@ class _Request:
 class Clients:
     """All clients of a run. The name `c0` is reserved for the requests that initialize a node.
 
+    Set `allows_extra_fields` if the responses need not be valid in Maelstrom, which rejects any undefined field.
+
     Attributes:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
         route: Maps a client's assigned node to the node that gets its next request. If it returns None, the request
@@ -86,7 +91,10 @@ class Clients:
             was sent. The caller removes the entry when the node produces output.
     """
 
-    def __init__(self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox) -> None:
+    def __init__(
+        self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox, *, allows_extra_fields: bool = False
+    ) -> None:
+        self._allows_extra_fields = allows_extra_fields
         self._workload = workload
         self._network = network
         self._clock = clock
@@ -166,7 +174,7 @@ class Clients:
     # ---- responses --------------------------------------------------------------------------------------------------
 
     def receive(self, message: Message) -> None:
-        """Handle a message for a client. Raise `InvalidMessage` if it violates the protocol."""
+        """Handle a message for a client."""
         name = message.dest
         if name in self._ignored:
             return
@@ -184,11 +192,14 @@ class Clients:
                 return
         self.unsolicited[message.sender] = self.unsolicited.get(message.sender, 0) + 1
         if number is None:
-            raise InvalidMessage(f'{message.type or "message"} for {name} has no "in_reply_to"')
-        if type(number) is not int or not 1 <= number <= last:
-            raise InvalidMessage(f"response to unknown request {quote_value(number)} of {name}")
-        if not self._network.has_duplicated:  # otherwise the network may have repeated the request
-            raise InvalidMessage(f"duplicate response to {name} request {number}")
+            self._warn(message, "no request", f'ignored {message.type or "a message"} for {name}: no "in_reply_to"')
+        elif type(number) is not int or not 1 <= number <= last:
+            self._warn(message, "no request", f"ignored a response to unknown request {quote_value(number)} of {name}")
+        elif not self._network.has_duplicated:  # otherwise the network may have repeated the request
+            self._warn(message, "duplicate", f"ignored a duplicate response to {name} request {number}")
+
+    def _warn(self, response: Message, code: str, text: str) -> None:
+        self._outbox.report_problem(response.sender, code, f"{response.sender}: {text}", ProblemKind.WARNING)
 
     def _handle_response(self, request: _Request, message: Message) -> None:
         operation = request.operation
@@ -197,7 +208,7 @@ class Clients:
         try:
             body = decode_response(message, operation.request["type"])
             if body["type"] == "error":
-                self._handle_error(request, body["code"], message.sender)
+                self._handle_error(request, message, body.get("code"))
                 return
             if len(message.line) > _VALUE_BYTES_MAX:
                 raise InvalidMessage(
@@ -205,20 +216,28 @@ class Clients:
                     "a client response"
                 )
             value = self._workload.complete(request.client, operation, body)
-        except InvalidMessage:
-            self._complete(request, "fail" if operation.is_read else "info", error="invalid response")
-            raise
-        self._complete(request, "ok", value)
+        except InvalidMessage as error:
+            self._warn(message, f"invalid {operation.f}", str(error))
+            self._complete(request, "fail" if operation.is_read else "info", error=INVALID_RESPONSE)
+            return
+        flaw = "" if self._allows_extra_fields else describe_extra_field(body)
+        if flaw:
+            self._warn(message, f"invalid {operation.f}", flaw)
+        self._complete(request, "ok", value, flaw or ("late response" if request.on_done is None else ""))
 
-    def _handle_error(self, request: _Request, code: int, sender: str) -> None:
+    def _handle_error(self, request: _Request, message: Message, code: Any) -> None:
         operation = request.operation
+        if code is None:
+            code = ErrorCode.TIMEOUT.value  # Maelstrom's Go library omits a code of 0
+        elif type(code) is not int:
+            raise InvalidMessage(f'"code" in error must be an integer, got {quote_value(code)}')
         if operation.key and operation.is_read and code == ErrorCode.KEY_DOES_NOT_EXIST:
             self._complete(request, "ok", (None,))  # a result, so that a lost key is detected
         elif operation.f == "cas" and code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED):
             self._complete(request, "fail", error=NOT_SWAPPED)
         else:
             if code == ErrorCode.NOT_SUPPORTED:
-                report_unsupported(self._outbox, sender, operation.f)
+                self._warn(message, "unsupported", describe_unsupported(operation.f))
             outcome = "fail" if operation.is_read or is_definite(code) else "info"
             self._complete(request, outcome, error=describe_code(code))
 
@@ -292,13 +311,20 @@ class Clients:
 def decode_response(message: Message, request_type: str) -> Body:
     """Return the body of a success or error response. Raise `InvalidMessage` for anything else."""
     body = decode_body(message)
-    if body["type"] == "error":
-        require_field(body, "code", int, "an integer")
-    elif body["type"] != f"{request_type}_ok":
+    if body["type"] not in ("error", f"{request_type}_ok"):
         raise InvalidMessage(f"expected {request_type}_ok or error, got {quote_value(body['type'])}")
     return body
 
 
-def report_unsupported(outbox: Outbox, node: str, request_type: str) -> None:
-    text = f"{node} does not support {request_type} (error 10); check --workload"
-    outbox.report_problem(node, "unsupported", text, ProblemKind.UNSUPPORTED)
+def describe_extra_field(response: Body) -> str:
+    """Describe a field that Maelstrom would reject in a response whose result has been removed, or return ""."""
+    for name, value in response.items():
+        if name not in ("type", "in_reply_to") and not (name == "msg_id" and type(value) is int):
+            return (
+                f"{response['type']} has the field {quote_value(name)}: {quote_value(value)}, which Maelstrom rejects"
+            )
+    return ""
+
+
+def describe_unsupported(request_type: str) -> str:
+    return f"does not support {request_type} (error 10); check --workload"

@@ -171,9 +171,9 @@ class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
 class ProblemKind(StrEnum):
     """The kind of a `Problem`, which determines how the supervisor reacts to it."""
 
-    WARNING = "warning"
+    WARNING = "warning"  # fails the `strict` check, if there is one
     VIOLATION = "violation"  # fails the `protocol` check
-    UNSUPPORTED = "unsupported"  # the program does not implement the workload
+    UNSUPPORTED = "unsupported"  # the program does not implement the workload's setup; the run proves nothing
     TWO_LEADERS = "two-leaders"  # fails the `election safety` check
     FATAL = "fatal"  # the run cannot start
     ADAPTER_FATAL = "adapter-fatal"  # the run cannot start, because a server's adapter failed
@@ -183,12 +183,13 @@ class ProblemKind(StrEnum):
 
 
 class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A node's misbehavior. `suppressed` counts the similar problems since the previous report."""
+    """A node's misbehavior. `suppressed` counts the similar problems (with this `code`) since the last report."""
 
     node: str
     kind: ProblemKind
     text: str
     suppressed: int = 0
+    code: str = ""
 
 
 class BreakpointHit(msgspec.Struct, frozen=True, array_like=True, tag=True):

@@ -39,17 +39,17 @@ from cluster.maelstrom.leader import LeaderTracker
 from cluster.maelstrom.message import (
     LINE_BYTES_MAX,
     TYPE_CHARS_MAX,
-    Body,
     InvalidMessage,
     Message,
     build_line,
     decode_body,
     parse_line,
+    quote_value,
 )
 from cluster.maelstrom.network import Network
 from cluster.maelstrom.operator_requests import build_operation, build_response
 from cluster.maelstrom.outbox import Clock, Outbox
-from cluster.maelstrom.services import create_services
+from cluster.maelstrom.services import create_services, is_rejection
 from cluster.maelstrom.statistics import TrafficSampler
 from cluster.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted
@@ -140,7 +140,11 @@ class Engine:
             except InvalidMessage as error:
                 if line.strip():
                     self._reject_line(node, "syntax", str(error))
+                else:
+                    self._warn(node, "blank line", "ignored a blank line on stdout, which Maelstrom rejects")
                 continue
+            if message.flaw or message.src != node:
+                self._check_envelope(message)
             if message.dest in self._destinations:
                 if message.type in self._leaders.leader_message_types and message.dest in self._nodes:
                     self._leaders.observe(message)
@@ -151,6 +155,15 @@ class Engine:
                 network.send(message)
             else:
                 self._reject_destination(message)
+
+    def _check_envelope(self, message: Message) -> None:
+        if message.flaw:
+            self._warn(message.sender, "envelope", f"{message.flaw}, which Maelstrom rejects")
+        if message.src not in self._destinations and not self._clients.exists(message.src):
+            self._reject_line(message.sender, "src", f"unknown src {quote_value(message.src)}; use the node's ID")
+
+    def _warn(self, node: str, code: str, text: str) -> None:
+        self.outbox.report_problem(node, code, f"{node}: {text}", ProblemKind.WARNING)
 
     def _reject_line(self, node: NodeId, code: str, text: str) -> None:
         self.outbox.report_problem(node, code, f"{node}: {text}")
@@ -172,24 +185,22 @@ class Engine:
         """Deliver a message to a receiver inside the router: a client or a built-in service."""
         try:
             if message.dest in self._services:
-                self._respond(message, self._services[message.dest].handle(message.src, decode_body(message)))
+                self._serve(message)
             elif message.dest == SETUP_CLIENT:
                 self._initializer.receive(message)
             else:
                 self._clients.receive(message)
         except InvalidMessage as error:
-            # The node is not to blame for a message that an operator has changed.
-            severity = ProblemKind.WARNING if message.is_edited else ProblemKind.VIOLATION
-            self.outbox.report_problem(message.sender, f"response {severity}", f"{message.sender}: {error}", severity)
+            self._warn(message.sender, f"to {message.dest}", str(error))
 
-    def _respond(self, request: Message, body: Body) -> None:
-        """Send the response of a built-in service, such as a key-value store, to the request's `src`."""
-        # `src` is a client if a node forwarded the request.
-        if request.src not in self._nodes and not self._clients.exists(request.src):
-            raise InvalidMessage(f"unknown src {request.src[:TYPE_CHARS_MAX]!r} in a request to {request.dest}")
-        if request.header.msg_id is not None:
-            body["in_reply_to"] = request.header.msg_id
-        self.network.send(parse_line(self.network.next_id(), request.dest, build_line(request.dest, request.src, body)))
+    def _serve(self, request: Message) -> None:
+        """Pass a request to a built-in service, such as a key-value store, and respond to the request's `src`."""
+        body = self._services[request.dest].handle(request.src, decode_body(request))
+        if is_rejection(body):
+            self._warn(request.sender, f"to {request.dest}", f"{request.dest} rejected m{request.id}: {body['text']}")
+        if request.src in self._nodes or self._clients.exists(request.src):  # a client, if a node forwarded the request
+            line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
+            self.network.send(parse_line(self.network.next_id(), request.dest, line))
 
     # ---- time -------------------------------------------------------------------------------------------------------
 
@@ -236,6 +247,8 @@ class Engine:
             self._final_reads = FinalReads(
                 self._workload, self._clients, nodes, self._latency_us, self._clock, self._end_final_reads
             )
+            if self._workload.reads_every_node and self.network.reads_cause_messages:
+                self._final_reads.skip_to_last_round()
 
     def _report_congestion(self) -> None:
         for node, inbox in self.network.throttled.items():

@@ -10,18 +10,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from cluster.core.types import MS, SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.clients import Clients
 from cluster.maelstrom.outbox import Clock
 from cluster.maelstrom.workloads.base import Client, Operation, Workload
 
-CONVERGENCE_TIMEOUT_US: Final[Micros] = 10 * SECOND
 _ROUND_INTERVAL_US: Micros = 250 * MS
 # A round that is still running this long after the deadline is aborted. It could otherwise run forever, for example if
 # it polls a log that keeps growing.
-_ROUND_GRACE_US: Micros = 5 * CONVERGENCE_TIMEOUT_US
+_ROUND_GRACE_US: Micros = 50 * SECOND
 # Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
 _BACKLOG_MAX_US: Micros = 20 * MS
 
@@ -69,8 +68,8 @@ class Generator:
 class FinalReads:
     """Runs the rounds of final reads, and then calls `on_done`.
 
-    The deadline is `CONVERGENCE_TIMEOUT_US` from now, plus `latency_us` (the network latency) for each node. If the
-    running nodes have not converged by then, one last round runs.
+    The deadline is the workload's `convergence_timeout_us` from now, plus `latency_us` (the network latency) for each
+    node. If the running nodes have not converged by then, one last round runs.
 
     A read from a node that is down is recorded as failed, so that the checker does not assume that the node has
     converged.
@@ -90,12 +89,20 @@ class FinalReads:
         self._clock = clock
         self._on_done = on_done
         self._readers = [clients.create(node) for node in nodes]
-        self._deadline_us = clock.lab_us + CONVERGENCE_TIMEOUT_US + len(nodes) * latency_us
+        self._deadline_us = clock.lab_us + workload.convergence_timeout_us + len(nodes) * latency_us
         self._is_last_round = False
         self._round_due_us: Micros | None = clock.lab_us  # None during a round
         self._rounds: dict[Client, Iterator[Operation]] = {}
         self._waiting: list[Client] = []  # the readers that can start their next operation
         self._succeeded: list[NodeId] = []
+
+    def skip_to_last_round(self) -> None:
+        """Read only once, at the deadline, as Maelstrom does.
+
+        Use this if a read can change a node's state. Repeated reads would then hide a node that never catches up by
+        itself, such as one that reads a stale value from seq-kv.
+        """
+        self._round_due_us = self._deadline_us
 
     @property
     def next_due_us(self) -> Micros | None:

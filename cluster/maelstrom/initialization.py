@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.maelstrom.clients import SETUP_CLIENT, decode_response, report_unsupported
+from cluster.maelstrom.clients import SETUP_CLIENT, decode_response, describe_extra_field, describe_unsupported
 from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.errors import ErrorCode, describe_code
 from cluster.maelstrom.message import Body, InvalidMessage, Message, build_line, parse_line, quote, quote_value
@@ -73,7 +73,6 @@ class Initializer:
         self._clock = clock
         self._outbox = outbox
         self._ready = ready_nodes
-        self._last_msg_id = 0
         self._has_sent_init = False
         self._has_started = False
         self.handshakes: dict[NodeId, _Handshake] = {}
@@ -95,17 +94,17 @@ class Initializer:
         self.handshakes.pop(node, None)
 
     def _send(self, node: NodeId, request: Body) -> None:
-        self._last_msg_id += 1
         handshake = self.handshakes[node]
         handshake.request_type = request["type"]
-        handshake.msg_id = self._last_msg_id
+        handshake.msg_id += 1  # `init` is request 1 on every node, as in Maelstrom
         handshake.sent_us = self._clock.lab_us
         handshake.last_output = b""
-        line = build_line(SETUP_CLIENT, node, {**request, "msg_id": self._last_msg_id})
+        handshake.first_error = ""
+        line = build_line(SETUP_CLIENT, node, {**request, "msg_id": handshake.msg_id})
         self._network.send_immediately(parse_line(self._network.next_id(), SETUP_CLIENT, line))
 
     def receive(self, message: Message) -> None:
-        """Handle a message for the setup client. Raise `InvalidMessage` if its sender has no pending handshake."""
+        """Handle a message for the setup client. Raise `InvalidMessage` if it responds to no pending request."""
         node = message.sender
         handshake = self.handshakes.get(node)
         number = message.header.in_reply_to
@@ -114,25 +113,28 @@ class Initializer:
             return  # the network may have repeated the request
         if handshake is None:
             raise InvalidMessage(
-                f"unexpected {message.type or 'message'} for {SETUP_CLIENT}, which has no request pending"
+                f"ignored {message.type or 'a message'} for {SETUP_CLIENT}, which has no request pending"
             )
         request_type = handshake.request_type
+        if type(number) is not int or number != handshake.msg_id:
+            expected = f'"in_reply_to": {handshake.msg_id}'
+            text = f"the response to {request_type} must contain {expected}, got {quote_value(number)}"
+            handshake.first_error = handshake.first_error or text
+            raise InvalidMessage(f"ignored {message.type or 'a message'}: {text}")
         try:
-            if type(number) is not int or number != handshake.msg_id:
-                expected = f'"in_reply_to": {handshake.msg_id}'
-                raise InvalidMessage(
-                    f"the response to {request_type} must contain {expected}, got {quote_value(number)}"
-                )
             body = decode_response(message, request_type)
         except InvalidMessage as error:
             self._fail(node, f"{node}: {error}")
             return
         if body["type"] == "error":
-            if request_type == "init" or body["code"] != ErrorCode.NOT_SUPPORTED:
+            code = body["code"] if type(body.get("code")) is int else ErrorCode.TIMEOUT.value
+            if request_type == "init" or code != ErrorCode.NOT_SUPPORTED:
                 detail = f": {quote_value(body['text'])}" if "text" in body else ""
-                self._fail(node, f"{node} rejected {request_type} with {describe_code(body['code'])}{detail}")
+                self._fail(node, f"{node} rejected {request_type} with {describe_code(code)}{detail}")
                 return
-            report_unsupported(self._outbox, node, request_type)
+            self._report_incompatible(node, describe_unsupported(request_type))
+        elif request_type != "init" and (flaw := describe_extra_field(body)):  # Maelstrom accepts any `init_ok`
+            self._report_incompatible(node, flaw)
         if request_type == "init" and self._setup_request is not None:
             self._send(node, self._setup_request)
             return
@@ -140,6 +142,9 @@ class Initializer:
         self._ready.add(node)
         self._has_started |= len(self._ready) == len(self._nodes)
         self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
+
+    def _report_incompatible(self, node: NodeId, text: str) -> None:
+        self._outbox.report_problem(node, "setup", f"{node}: {text}", ProblemKind.UNSUPPORTED)
 
     def time_out_overdue(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Fail the handshakes that have timed out. For the nodes in `paused`, restart the timeout instead."""

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cluster.commands.targets import Targets, is_client_name
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UNDECODABLE, UsageError
-from cluster.maelstrom.control import BreakpointHit
+from cluster.maelstrom.control import BreakpointHit, ProblemKind
 from cluster.maelstrom.message import Message, parse_line
 from cluster.maelstrom.network import Network
 from cluster.maelstrom.outbox import Clock, Outbox
@@ -111,7 +111,7 @@ class Interceptor:
     def clear(self) -> None:
         """Remove all rules and deliver all held messages."""
         if self._rules or self._network.held:
-            self._rules.clear()
+            self._remove_rules(self._rules)
             self._deliver_held()
 
     def _add_rule(self, rule: user_nodes.Hold | user_nodes.Break) -> str:
@@ -122,13 +122,20 @@ class Interceptor:
         return rule.canonical()
 
     def _clear_rules(self, kind: str) -> str:
-        self._rules = [active for active in self._rules if active.rule.verb != kind]
+        self._remove_rules([active for active in self._rules if active.rule.verb == kind])
         self._publish_state()
         return (
             f"hold rules removed; messages delivered: {self._deliver_held()}"
             if kind == "hold"
             else "breakpoints removed"
         )
+
+    def _remove_rules(self, removed: list[_ActiveRule]) -> None:
+        for active in removed:
+            if not active.match_count:
+                text = f"'{active.rule.canonical()}' matched no message"
+                self._outbox.report_problem("", text, text, ProblemKind.WARNING)
+        self._rules = [active for active in self._rules if active not in removed]
 
     def _publish_state(self) -> None:
         self._network.should_hold = self._should_hold if self._rules else None

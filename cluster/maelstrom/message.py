@@ -1,7 +1,8 @@
 """Parses and builds the lines of the Maelstrom protocol.
 
-Invariant: a node's line is delivered byte for byte, unless an operator edits the message. Routing reads only `src`,
-`dest` and the fields of `Header`.
+Invariant: a message is delivered as Maelstrom delivers it, without white space and with its ID in the field `id`. Its
+values stay byte for byte the same, unless an operator edits the message. Routing reads only `src`, `dest` and the
+fields of `Header`.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class Header(msgspec.Struct, gc=False):
     in_reply_to: Any = None
 
 
-class Envelope(msgspec.Struct, gc=False):
+class Envelope(msgspec.Struct, gc=False, forbid_unknown_fields=True):
     src: str
     dest: str
     body: Header
@@ -59,7 +60,7 @@ class Message(msgspec.Struct, gc=False, eq=False):
         fault: The ID of the fault that delayed or dropped the message, or 0.
         is_logged: Whether the message log, which is rate-limited, has recorded the message.
         is_manual: Whether an operator's command created the message or acted on it.
-        is_edited: Whether an operator changed its body with `edit`.
+        flaw: Why Maelstrom would reject the line, or "".
     """
 
     id: int
@@ -73,29 +74,44 @@ class Message(msgspec.Struct, gc=False, eq=False):
     fault: int = 0
     is_logged: bool = False
     is_manual: bool = False
-    is_edited: bool = False
+    flaw: str = ""
 
 
 _decode_envelope = msgspec.json.Decoder(Envelope).decode
 _decode_raw_envelope = msgspec.json.Decoder(_RawEnvelope).decode
+_decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _encode_sorted = msgspec.json.Encoder(order="sorted").encode
 
 
 def parse_line(message_id: int, sender: str, line: bytes) -> Message:
     """Parse one line of a process's output into a message with this ID. Raise `InvalidMessage` if malformed."""
+    flaw = ""
     try:
         envelope = _decode_envelope(line)
         if not line.isascii():
             line.decode()  # the decoder does not validate the fields that it skips
+        line = b'{"id":%d,%b' % (message_id, msgspec.json.format(line, indent=-1)[1:])
     except UNDECODABLE:
-        envelope = _parse_unusual_line(line)
+        document = _parse_unusual_line(line)
+        body = document["body"]
+        header = Header(*map(body.get, Header.__struct_fields__)) if isinstance(body, dict) else Header()
+        envelope = Envelope(document["src"], document["dest"], header)
+        flaw = _describe_flaw(document)
+        line = msgspec.json.encode({**_decode_fields(msgspec.json.format(line, indent=-1)), "id": message_id})
     header = envelope.body
     kind = header.type[:TYPE_CHARS_MAX] if type(header.type) is str else ""
-    return Message(message_id, line, sender, envelope.src, envelope.dest, kind, header)
+    return Message(message_id, line, sender, envelope.src, envelope.dest, kind, header, flaw=flaw)
 
 
-def _parse_unusual_line(line: bytes) -> Envelope:
-    """Accept a message whose body is not an object, or explain what is wrong with the line."""
+def _describe_flaw(document: Body) -> str:
+    for name, value in document.items():
+        if name not in Envelope.__struct_fields__ and not (name == "id" and type(value) is int):
+            return f"a message has the field {quote_value(name)}: {quote_value(value)} outside its body"
+    return "" if isinstance(document["body"], dict | None) else "the body of a message is not an object"
+
+
+def _parse_unusual_line(line: bytes) -> Body:
+    """Decode a message that has other fields or whose body is not an object, or explain what is wrong with the line."""
     if line.startswith(codecs.BOM_UTF8):
         raise InvalidMessage("byte order mark (BOM) on stdout; write UTF-8 without a BOM")
     if line.removeprefix(codecs.BOM_UTF16_LE).removeprefix(codecs.BOM_UTF16_BE).startswith((b"{\0", b"\0{")):
@@ -114,7 +130,7 @@ def _parse_unusual_line(line: bytes) -> Envelope:
             raise InvalidMessage(f'message has no "{field}": {quote(line)}')
         if field != "body" and not isinstance(document[field], str):
             raise InvalidMessage(f'"{field}" must be a string: {quote(line)}')
-    return Envelope(document["src"], document["dest"], Header())
+    return document
 
 
 def build_line(src: str, dest: str, body: Any) -> bytes:

@@ -40,7 +40,8 @@ class MessageLog:
         self._clock = clock
         self._undelivered: dict[int, MessageRecord] = {}
         self._changed: dict[int, MessageRecord] = {}
-        self._requests: dict[tuple[str, int], tuple[int, Micros]] = {}  # (src, msg_id) -> (message ID, lab time)
+        # (src, msg_id) -> dest -> (message ID, lab time). A sender may use one `msg_id` for several receivers.
+        self._requests: dict[tuple[str, int], dict[str, tuple[int, Micros]]] = {}
         self._refilled_us: Micros = 0
         self.budget = RECORDS_PER_S_MAX
         self.skipped = 0
@@ -87,14 +88,20 @@ class MessageLog:
         """
         header = message.header
         if type(header.msg_id) is int:
-            self._requests[message.src[:TYPE_CHARS_MAX], header.msg_id] = (message.id, self._clock.lab_us)
+            by_dest = self._requests.setdefault((message.src[:TYPE_CHARS_MAX], header.msg_id), {})
+            by_dest[message.dest] = (message.id, self._clock.lab_us)
         if type(header.in_reply_to) is not int:
             return 0
-        request, sent_us = self._requests.pop((message.dest, header.in_reply_to), (0, 0))
-        if request:
-            sample_us = self._clock.lab_us - sent_us
-            smoothed_us = self.round_trip_us.get(message.sender, sample_us)
-            self.round_trip_us[message.sender] = smoothed_us + (sample_us - smoothed_us) // _ROUND_TRIP_WEIGHT
+        key = (message.dest, header.in_reply_to)
+        if key not in self._requests:
+            return 0
+        by_dest = self._requests[key]
+        request, sent_us = by_dest.pop(message.sender, None) or by_dest.popitem()[1]
+        if not by_dest:
+            del self._requests[key]
+        sample_us = self._clock.lab_us - sent_us
+        smoothed_us = self.round_trip_us.get(message.sender, sample_us)
+        self.round_trip_us[message.sender] = smoothed_us + (sample_us - smoothed_us) // _ROUND_TRIP_WEIGHT
         return request
 
     def update(self, message: Message, state: str, reason: str = "") -> None:

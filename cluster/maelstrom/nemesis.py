@@ -17,9 +17,14 @@ _ENUMERATED_PEER_SETS_MAX = 1_000
 class Nemesis:
     """Cycles through the given kinds of faults.
 
-    A partition puts the leader in a minority. A bug may depend on which peers are on the leader's side, so successive
-    partitions use every possible set of peers. If there is no leader, partitions target each node in turn. Pauses and
-    kills always target each node in turn.
+    Partitions cycle through the shapes that Maelstrom uses and that the cluster is large enough for:
+
+    - `majority` splits the nodes into halves, with the leader in the smaller one. A bug may depend on which peers are
+      on the leader's side, so successive partitions use every possible set of peers.
+    - `ring` lets each node receive messages from a different majority.
+    - `one` isolates a node, and `third` splits off less than a third of the nodes.
+
+    Except for a known leader in `majority`, all faults target each node in turn.
     """
 
     def __init__(self, kinds: Sequence[str], nodes: Sequence[NodeId], rng: Rng) -> None:
@@ -27,22 +32,50 @@ class Nemesis:
         self._nodes = list(nodes)
         self._rng = rng
         order = rng.sample(self._nodes, len(nodes))
-        self._rotations = {kind: itertools.cycle(order) for kind in kinds}
-        self._peer_count = max(0, (len(nodes) - 1) // 2 - 1)
+        self._rotations = {kind: itertools.cycle(order) for kind in (*kinds, "one")}
+        self._shapes = itertools.cycle(_list_shapes(len(nodes)))
         self._unused_peers: dict[NodeId, list[tuple[NodeId, ...]]] = {}
 
-    def next_fault(self, leader: NodeId | None) -> str:
-        """Return the command that injects the next fault."""
+    def next_fault(self, leader: NodeId | None) -> list[str]:
+        """Return the commands that together inject the next fault."""
         kind = next(self._kinds)
         if kind != "partition":
-            return f"{'crash' if kind == 'kill' else 'pause'} {next(self._rotations[kind])}"
-        node = leader or next(self._rotations[kind])
-        return f"partition {','.join((node, *self._choose_peers(node)))} | rest"
+            return [f"{'crash' if kind == 'kill' else 'pause'} {next(self._rotations[kind])}"]
+        match next(self._shapes):
+            case "ring":
+                return self._build_ring()
+            case "one":
+                side = [next(self._rotations["one"])]
+            case "third":
+                side = self._rng.sample(self._nodes, _third(len(self._nodes)))
+            case _:
+                node = leader or next(self._rotations[kind])
+                side = [node, *self._choose_peers(node)]
+        return [f"partition {','.join(side)} | rest"]
+
+    def _build_ring(self) -> list[str]:
+        if len(self._nodes) > 3:
+            return ["partition ring"]
+        # Each of three nodes receives from only one peer, so the ring is one-way.
+        order = self._rng.sample(self._nodes, 3)
+        return [f"partition {source} > {target}" for source, target in itertools.pairwise([*order, order[0]])]
 
     def _choose_peers(self, node: NodeId) -> Sequence[NodeId]:
         others = [other for other in self._nodes if other != node]
-        if math.comb(len(others), self._peer_count) > _ENUMERATED_PEER_SETS_MAX:
-            return self._rng.sample(others, self._peer_count)
-        unused = self._unused_peers.get(node) or list(itertools.combinations(others, self._peer_count))
+        count = len(self._nodes) // 2 - 1
+        if math.comb(len(others), count) > _ENUMERATED_PEER_SETS_MAX:
+            return self._rng.sample(others, count)
+        unused = self._unused_peers.get(node) or list(itertools.combinations(others, count))
         self._unused_peers[node] = unused
         return unused.pop(self._rng.randrange(len(unused)))
+
+
+def _list_shapes(node_count: int) -> list[str]:
+    """Return one cycle of partition shapes. `majority` occurs most often, because it finds the most bugs."""
+    if node_count < 3:
+        return ["majority"]
+    return ["majority", "ring", "majority", "one", *(["third"] if _third(node_count) > 1 else [])]
+
+
+def _third(node_count: int) -> int:
+    return (node_count - 1) // 3

@@ -68,6 +68,7 @@ class Inbox:
         self.progress_us: Micros = 0
         self.last_input = 0
         self.last_input_us: Micros = 0
+        self.is_handling_read = False  # the last input was a client's read, and no node or service was contacted since
 
     def has_room(self, limit_factor: float = 1) -> bool:
         return self.queued < INBOX_MESSAGES_MAX * limit_factor and self.queued_bytes < INBOX_BYTES_MAX * limit_factor
@@ -155,6 +156,13 @@ class Network:
         self.writable: set[NodeId] = set()
         self.overflowed: set[str] = set()  # the receivers that lost a message to a full queue; the caller removes them
         self.has_duplicated = False
+        self._reads = 0
+        self._reads_with_messages = 0
+
+    @property
+    def reads_cause_messages(self) -> bool:
+        """Whether most client reads made their node send a message to another node or to a service."""
+        return 2 * self._reads_with_messages > self._reads
 
     def next_id(self) -> int:
         """Return a new message ID."""
@@ -206,6 +214,9 @@ class Network:
             self.log.add(message, *self._infer_cause(message, link.source))
         else:
             self.log.skipped += 1
+        if link.source.is_handling_read and link.has_latency:
+            link.source.is_handling_read = False
+            self._reads_with_messages += self._clock.lab_us - link.source.last_input_us <= CAUSE_WINDOW_US
         inbox = link.target
         inbox.queued += 1
         inbox.queued_bytes += size_bytes
@@ -345,6 +356,8 @@ class Network:
         link.delivered += 1
         inbox.last_input = message.id
         inbox.last_input_us = self._clock.lab_us
+        inbox.is_handling_read = message.type == "read" and not link.has_latency
+        self._reads += inbox.is_handling_read
         if message.is_logged:
             self.log.update(message, MESSAGE_DELIVERED)
         if inbox.is_node:
@@ -439,6 +452,5 @@ class Network:
         message.line = edited.line
         message.type = edited.type
         message.header = edited.header
-        message.is_edited = True
         if message.is_logged:
             self.log.update(message, MESSAGE_HELD if message.id in self.held else MESSAGE_IN_FLIGHT)

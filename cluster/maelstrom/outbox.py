@@ -78,7 +78,7 @@ class Outbox:
         """
         key = (node, code)
         waiting = self._suppressed.get(key)
-        self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1)
+        self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1, code)
         self._flush_problem(key)
 
     def flush_problems(self, *, force: bool = False) -> None:

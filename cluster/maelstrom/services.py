@@ -1,4 +1,7 @@
-"""Maelstrom's built-in services: three key-value stores with different guarantees, and a timestamp oracle."""
+"""Maelstrom's built-in services: three key-value stores with different guarantees, and a timestamp oracle.
+
+As in Maelstrom, a missing field of a request is null. Many JSON encoders omit such fields.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,9 @@ from cluster.maelstrom.message import Body, canonical_json, quote_value
 SEQ_KV_STATES: Final = 32
 
 _ABSENT: Final = object()
-_REQUIRED_FIELDS = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
+_CANNOT_CREATE: Final = error_body(
+    ErrorCode.KEY_DOES_NOT_EXIST, "key does not exist, and lww-kv ignores create_if_not_exists"
+)
 
 
 class Service(Protocol):
@@ -25,13 +30,16 @@ def create_services(rng: Rng) -> dict[str, Service]:
     return {"lin-kv": LinKv(), "seq-kv": SeqKv(rng), "lww-kv": LwwKv(rng), "lin-tso": TimestampOracle()}
 
 
+def is_rejection(response: Body) -> bool:
+    """Return whether a response says that the service does not support the request."""
+    return response.get("code") == ErrorCode.NOT_SUPPORTED or response is _CANNOT_CREATE
+
+
 def _check_request(request: Body) -> Body | None:
     """Return the error response for a request that no key-value store accepts, or None."""
-    fields = _REQUIRED_FIELDS.get(request["type"])
-    if fields is None:
-        return error_body(ErrorCode.NOT_SUPPORTED, f"expected read, write or cas, got {quote_value(request['type'])}")
-    missing = [field for field in fields if field not in request]
-    return error_body(ErrorCode.MALFORMED_REQUEST, f'{request["type"]} needs "{missing[0]}"') if missing else None
+    if request["type"] in ("read", "write", "cas"):
+        return None
+    return error_body(ErrorCode.NOT_SUPPORTED, f"expected read, write or cas, got {quote_value(request['type'])}")
 
 
 def _is_equal(first: Any, second: Any) -> bool:
@@ -44,16 +52,16 @@ def _apply(request: Body, current: Any) -> tuple[Body, Any]:
     """Return the response to a request for a key with the value `current`, and the key's new value."""
     kind = request["type"]
     if kind == "write":
-        return {"type": "write_ok"}, request["value"]
+        return {"type": "write_ok"}, request.get("value")
     if current is _ABSENT:
         if kind == "cas" and request.get("create_if_not_exists"):
-            return {"type": "cas_ok"}, request["to"]
+            return {"type": "cas_ok"}, request.get("to")
         return error_body(ErrorCode.KEY_DOES_NOT_EXIST, "key does not exist"), current
     if kind == "read":
         return {"type": "read_ok", "value": current}, current
-    if _is_equal(current, request["from"]):
-        return {"type": "cas_ok"}, request["to"]
-    text = f"current value {quote_value(current)} is not {quote_value(request['from'])}"
+    if _is_equal(current, request.get("from")):
+        return {"type": "cas_ok"}, request.get("to")
+    text = f"current value {quote_value(current)} is not {quote_value(request.get('from'))}"
     return error_body(ErrorCode.PRECONDITION_FAILED, text), current
 
 
@@ -66,7 +74,7 @@ class LinKv:
     def handle(self, caller: str, request: Body) -> Body:
         if rejection := _check_request(request):
             return rejection
-        key = canonical_json(request["key"])
+        key = canonical_json(request.get("key"))
         response, value = _apply(request, self._values.get(key, _ABSENT))
         if value is not _ABSENT:
             self._values[key] = value
@@ -90,7 +98,7 @@ class SeqKv:
     def handle(self, caller: str, request: Body) -> Body:
         if rejection := _check_request(request):
             return rejection
-        key = canonical_json(request["key"])
+        key = canonical_json(request.get("key"))
         oldest = max(self._observed.get(caller, 0), self._newest - SEQ_KV_STATES + 1)
         state = oldest + self._rng.randrange(self._newest - oldest + 1)
         stale = self._value_in_state(state, key)
@@ -117,7 +125,8 @@ class _Replica:
 
     def __init__(self) -> None:
         self.clock = 0
-        self.entries: dict[str, tuple[int, Any]] = {}  # key -> (Lamport timestamp, value)
+        # key -> (timestamp, value). A timestamp is the Lamport clock and, to break ties, the writing replica's number.
+        self.entries: dict[str, tuple[tuple[int, int], Any]] = {}
         self.unmerged: set[str] = set()
 
     def merge_into(self, other: _Replica) -> None:
@@ -140,12 +149,15 @@ class LwwKv:
             return rejection
         source = self._rng.randrange(2)
         self._replicas[source].merge_into(self._replicas[1 - source])
-        replica = self._replicas[self._rng.randrange(2)]
-        key = canonical_json(request["key"])
-        response, value = _apply(request, replica.entries.get(key, (0, _ABSENT))[1])
+        number = self._rng.randrange(2)
+        replica = self._replicas[number]
+        key = canonical_json(request.get("key"))
+        if request["type"] == "cas" and request.get("create_if_not_exists") and key not in replica.entries:
+            return _CANNOT_CREATE
+        response, value = _apply(request, replica.entries[key][1] if key in replica.entries else _ABSENT)
         if response["type"] in ("write_ok", "cas_ok"):
             replica.clock += 1
-            replica.entries[key] = (replica.clock, value)
+            replica.entries[key] = ((replica.clock, number), value)
             replica.unmerged.add(key)
         return response
 

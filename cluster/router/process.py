@@ -93,7 +93,7 @@ class Router:
         self._engine = Engine(spec, self._clock, lambda name: random.Random(f"{spec.seed} {name}"))
         self._network = self._engine.network
         self._outbox = self._engine.outbox
-        self._stderr_log = StderrLog(Path(spec.log_dir))
+        self._stderr_log = StderrLog(Path(spec.log_dir), self._outbox)
         self._selector = selectors.DefaultSelector()
         self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
         self._logging: dict[int, NodePipes] = {}  # the processes whose stderr is open, by its descriptor

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.maelstrom.control import ProblemKind
+from cluster.maelstrom.outbox import Outbox
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
 LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
@@ -18,9 +19,14 @@ _BATCH_LINES_MAX = 500
 
 
 class StderrLog:
-    """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID."""
+    """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID.
 
-    def __init__(self, directory: Path, names: Mapping[NodeId, str] | None = None) -> None:
+    When a log first loses output, a warning goes to `outbox`.
+    """
+
+    def __init__(self, directory: Path, outbox: Outbox, names: Mapping[NodeId, str] | None = None) -> None:
+        self._outbox = outbox
+        self._truncated: set[NodeId] = set()
         self._directory = directory
         self._names = names or {}
         self._files: dict[NodeId, int] = {}
@@ -32,8 +38,10 @@ class StderrLog:
 
     def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
         """Handle a node's output. Empty `data` marks the end of a process's output."""
-        with suppress(OSError):  # a full disk must not end the run
+        try:
             self._save(node, data)
+        except OSError as error:  # a full disk must not end the run
+            self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
         *lines, partial = (self._partial.pop(node, b"") + data).split(b"\n")
         if data:
             self._partial[node] = partial[: 4 * STDERR_CHARS_MAX]
@@ -53,10 +61,20 @@ class StderrLog:
         if node not in self._files:
             self._files[node] = os.open(self._directory / f"{name}.log", os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o600)
         descriptor = self._files[node]
-        os.write(descriptor, data)
+        while data:  # on a full disk, only the write after a partial one fails
+            data = data[os.write(descriptor, data) :]
         if os.lseek(descriptor, 0, os.SEEK_CUR) > LOG_BYTES_MAX:
             os.close(self._files.pop(node))
-            os.replace(self._directory / f"{name}.log", self._directory / f"{name}.log.1")
+            rotated = self._directory / f"{name}.log.1"
+            if rotated.exists():
+                self._report_truncation(node, f"its start was discarded after {2 * LOG_BYTES_MAX >> 20} MiB")
+            os.replace(self._directory / f"{name}.log", rotated)
+
+    def _report_truncation(self, node: NodeId, cause: str) -> None:
+        if node not in self._truncated:
+            self._truncated.add(node)
+            text = f"{self._names.get(node, node)}.log is incomplete: {cause}"
+            self._outbox.report_problem("", f"log of {node}", text, ProblemKind.WARNING)
 
     def take(self, now_us: Micros) -> list[StderrLogged]:
         """Return the lines collected since the last call, as events."""

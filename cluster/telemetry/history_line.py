@@ -8,6 +8,8 @@ from cluster.core.types import Micros
 
 # The `error` of a compare-and-set that found another value. Its history line has the kind `fail`.
 NOT_SWAPPED = "not swapped"
+# The `error` of an operation whose response could not be interpreted.
+INVALID_RESPONSE = "invalid response"
 
 # Keys with this prefix have one writer, and are checked for lost writes instead of linearizability.
 SINGLE_WRITER_KEY_PREFIX = "slot/"
@@ -26,6 +28,8 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
         value: `[new]` for a write, and `[expected, new]` for a CAS. A read has `[]` on its "invoke" line and `[result]`
             on its "ok" line. The result is None if the key is absent.
         node: The node that responded. Without a response, it is the node to which the request was sent.
+        error: Why the operation did not succeed. On an "ok" line, it says why Maelstrom would have discarded the
+            response: the checkers use the result, but the operation does not count as a success.
         is_json: Whether `value` instead holds one element, a JSON text. This is true in every workload except the
             register workload (reads, writes and CAS).
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.

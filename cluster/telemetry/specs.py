@@ -84,6 +84,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     init_timeout_us: Micros = 10_000_000  # the time limit for each node to become ready
     servers: ServerFile | None = None  # the servers, such as etcd, to run instead of `command`
     allows_external: bool = False  # servers may listen on addresses other than loopback
+    is_strict: bool = False  # a warning fails the run
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

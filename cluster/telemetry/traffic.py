@@ -259,6 +259,15 @@ class CitedOperation(msgspec.Struct, frozen=True, array_like=True):
     response_id: int = msgspec.field(name="response")
 
 
+class RunWarning(msgspec.Struct, frozen=True, array_like=True):
+    """The first of `count` similar warnings about a node, or about the lab if `node` is empty."""
+
+    at_us: Micros
+    node: NodeId
+    text: str
+    count: int = 1
+
+
 class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     """Additional results of the final checks. The status of each check is in `ClusterView.checks`.
 
@@ -268,6 +277,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
         notes: Advice and remarks for the report.
         metrics: Measurements by name, such as "latency_p99_ms". A name ends with its unit if it has one.
         cited: The operations in `witness`, as data. Empty in a recording from an earlier release.
+        warnings: The warnings of the whole run, which the event log may no longer have.
     """
 
     at_us: Micros
@@ -276,6 +286,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     notes: tuple[str, ...] = ()
     metrics: dict[str, float] = {}
     cited: tuple[CitedOperation, ...] = ()
+    warnings: tuple[RunWarning, ...] = ()
 
 
 TrafficEvent = (

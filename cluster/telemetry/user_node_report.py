@@ -18,7 +18,7 @@ from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.server_report import build_server_fields
-from cluster.telemetry.traffic import PHASE_FAILED
+from cluster.telemetry.traffic import PHASE_FAILED, RunWarning
 from cluster.telemetry.view import ClusterView
 
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
@@ -70,6 +70,17 @@ def verdict_name(view: ClusterView, exit_code: int) -> str:
     return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
 
+def list_warnings(view: ClusterView) -> list[RunWarning]:
+    """Return the run's warnings, oldest first. After the final checks, similar warnings about a node are combined."""
+    logged = [RunWarning(line.at_us, line.node, line.text) for line in view.log if line.kind == "WARN"]
+    if view.traffic.result is None:
+        return logged
+    combined = view.traffic.result.warnings
+    times_us = {each.at_us for each in combined}
+    about_lab = [each for each in logged if not each.node and each.at_us not in times_us]
+    return sorted([*combined, *about_lab], key=lambda each: each.at_us)
+
+
 def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
     """Return the JSON report as a dict. `exit_code` equals `verdict.code` unless the user interrupted the run."""
     view = reporter.view
@@ -83,7 +94,6 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
     def to_ms(at_us: int) -> float:
         return round((at_us - lab.at_us) / 1000, 1)
 
-    warnings = [line for line in view.log if line.kind == "WARN"]
     return {
         **{name: shared[name] for name in _SHARED_FIELDS},
         "program": lab.program,
@@ -100,7 +110,10 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
             for name, check in view.checks.items()
         },
         "witness": list(result.witness) if result else [],
-        "warnings": [{"at_ms": to_ms(line.at_us), "node": line.node, "text": line.text} for line in warnings],
+        "warnings": [
+            {"at_ms": to_ms(each.at_us), "node": each.node, "text": each.text, "count": each.count}
+            for each in list_warnings(view)
+        ],
         "interventions": [
             {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
         ],

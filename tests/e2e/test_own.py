@@ -106,6 +106,30 @@ def test_node_error_names_the_node_and_the_cause(runtime, defect, exit_code, cau
 
 
 @exhaustive
+@pytest.mark.parametrize(
+    ("text", "exit_code", "cause"),
+    [(f"exec {shlex.join(NODE)}\n", 0, ""), ("\x7fELF\0\0", 4, "unrecognized executable format")],
+    ids=["script", "binary"],
+)
+def test_text_file_without_a_shebang_runs_in_the_shell(runtime, text, exit_code, cause):
+    program = runtime / "node"
+    program.write_text(text)
+    program.chmod(0o700)
+    arguments = ("own", str(program), "-w", "echo", "-n", "1", "--rate", "100", "--for", "1s", "--strict")
+    done = cli_process.faultline(runtime, *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == exit_code
+    assert cause in done.stderr
+
+
+@exhaustive
+def test_link_fault_without_traffic_fails_a_strict_run(runtime):
+    script = "at 0 latency n1>n2 5ms for 200ms\nat 0 latency n1>n0 5ms for 900ms"
+    report = own(runtime, "-n", "3", "--for", "1s", "--strict", script=script)
+    assert [warning["text"][:8] for warning in report["warnings"]] == ["fault #1"]
+    assert (report["verdict"], report["checks"]["strict"]["state"]) == ("violation", "violated")
+
+
+@exhaustive
 def test_hung_node_is_named_and_an_unread_set_does_not_pass(runtime):
     report = own(runtime, "-n", "1", "-w", "broadcast", "--for", "2s", defect="hang", within_s=60)
     assert report["exit_code"] == 3

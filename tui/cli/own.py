@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from typing import Any
 
 import click
@@ -41,6 +42,14 @@ _HEADLESS_OPTIONS = {
     "log_net_send": "--log-net-send",
     "log_net_recv": "--log-net-recv",
 }
+# Jepsen's options that have no use here, and why. Those in `_IGNORED_FLAGS` take no value.
+_IGNORED_FLAGS = {
+    "--leave-db-running": "use --keep to leave the lab running",
+    "--logging-json": "use --json for a JSON report",
+    "--no-ssh": "all nodes run on this machine",
+    "--strict-host-key-checking": "all nodes run on this machine",
+}
+_IGNORED_OPTIONS = dict.fromkeys(("--username", "--password", "--ssh-private-key"), "all nodes run on this machine")
 EPILOG = """\b
 Examples:
   faultline own ./echo.py -w echo -n 1
@@ -59,7 +68,7 @@ and server files, run `faultline examples DIR`.
 \b
 Exit codes:
   0  passed
-  1  violation, protocol error or missed expectation
+  1  violation, protocol error, missed expectation, or a warning with --strict
   2  usage error
   3  inconclusive, or too little activity to check (vacuous)
   4  node or server startup failure or environment failure
@@ -74,6 +83,12 @@ class _OwnCommand(click.Command):
             return super().parse_args(ctx, args)
         except click.NoSuchOption as error:
             raise UsageError(f"{error.format_message()} Put the program's own options after --") from error
+
+
+def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
+    for flag in _IGNORED_FLAGS | _IGNORED_OPTIONS:
+        function = click.option(flag, is_flag=flag in _IGNORED_FLAGS, hidden=True)(function)
+    return function
 
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
@@ -93,8 +108,10 @@ class _OwnCommand(click.Command):
     help=f"Workload to run: {', '.join(WORKLOADS)}. A server file also accepts 'none'.  "
     "[default: lin-kv, or as in FILE.toml]",
 )
-@click.option("-n", "--node-count", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5]")
+@click.option("-n", "--node", multiple=True, metavar="N|ID", help="Number of nodes, or one node's ID.  [default: 5]")
+@click.option("--node-count", type=click.IntRange(1, NODES_MAX), help="Number of nodes. Overrides any node IDs.")
 @click.option("--nodes", "node_names", default="", metavar="N|IDS", help="Number of nodes, or their IDs: n1,n2,n3.")
+@click.option("--nodes-file", type=click.Path(), default="", metavar="FILE", help="A file with one node ID per line.")
 @click.option(
     "--rate", type=OperationsPerSecond(0, 100_000), default=20.0, show_default=True, help="Operations per second."
 )
@@ -133,7 +150,8 @@ class _OwnCommand(click.Command):
 @click.option("--max-txn-length", type=click.IntRange(1, 100), help="Operations per transaction.  [default: 4]")
 @click.option(
     "--max-writes-per-key",
-    type=click.IntRange(1, 1_000_000),
+    type=click.IntRange(1, 2**63 - 1),
+    metavar="N",
     help="Number of writes to a key before the workload switches to a new key.  [default: 16; kafka: 128]",
 )
 @click.option(
@@ -156,6 +174,7 @@ class _OwnCommand(click.Command):
     help="How long to wait for a node to acknowledge init, or for a server to become ready.  "
     "[default: 10s; servers: 30s]",
 )
+@click.option("--strict", is_flag=True, help="Fail the run if there is any warning.")
 @click.option("--allow-external", is_flag=True, help="Allow servers to listen on addresses other than loopback.")
 @click.option(
     "--for",
@@ -185,6 +204,7 @@ class _OwnCommand(click.Command):
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @share_options()
+@_add_ignored_options
 def command(**options: Any) -> int:
     """Test your own distributed system (in any language) or real servers such as etcd by injecting faults.
 
@@ -228,7 +248,10 @@ def _warn_about_unused_options(options: dict[str, Any], own: UserNodeOptions) ->
             print_error(
                 f"ignoring {option}: it applies to {', '.join(workloads)}, not to {own.workload or 'none'}", GOOD
             )
-    if own.nemesis_interval_us and not own.nemesis:
+    for flag, reason in (_IGNORED_FLAGS | _IGNORED_OPTIONS).items():
+        if options[flag.removeprefix("--").replace("-", "_")]:
+            print_error(f"ignoring {flag}: {reason}", GOOD)
+    if own.nemesis_interval_us and not options["nemesis"]:
         print_error("ignoring --nemesis-interval: it needs --nemesis", GOOD)
 
 

@@ -15,7 +15,7 @@ from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
-from cluster.telemetry.user_node_report import verdict_name
+from cluster.telemetry.user_node_report import list_warnings, verdict_name
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.headless import stop_on_signals
@@ -66,6 +66,7 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     rows = script_rows(line.document() for line in script)
     lines = format_rows([(label, name_servers(view, text)) for label, text in rows])
     if result is not None:
+        lines += [name_servers(view, f"warning: {each.node or 'lab'}: {each.text}") for each in list_warnings(view)]
         lines += [f"witness: {name_servers(view, line)}" for line in result.witness]
         lines += [f"note: {name_servers(view, note)}" for note in result.notes]
     lines.append(format_own_exit_summary(view))

@@ -21,7 +21,7 @@ from tui.cli.script_report import Row, format_rows, script_rows
 from tui.cli.summary import format_fault, format_operations, other_command_row
 
 _TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
-_WARNINGS_SHOWN_MAX = 10
+_WARNINGS_SHOWN_MAX = 16
 _LEADERS_SHOWN_MAX = 12
 
 
@@ -96,15 +96,17 @@ def _leader_rows(leaders: list[dict[str, Any]], *, with_times: bool = False) -> 
 
 
 def _warning_rows(warnings: list[dict[str, Any]]) -> list[Row]:
-    rows = [
-        (
-            "warning",
-            f"{each['node'] or 'lab'} at {each['at_ms'] / 1000:.1f} s: {each['text'].removeprefix(each['node'] + ' ')}",
-        )
-        for each in warnings[:_WARNINGS_SHOWN_MAX]
-    ]
-    hidden = len(warnings) - len(rows)
-    return [*rows, ("", f"and {hidden} more warnings (see --json)")] if hidden else rows
+    # The newest are shown too, because the checkers' warnings come last.
+    half = _WARNINGS_SHOWN_MAX // 2
+    rows = [("warning", _format_warning(each)) for each in warnings]
+    hidden = len(rows) - _WARNINGS_SHOWN_MAX
+    return [*rows[:half], ("", f"{hidden} more warnings (see --json)"), *rows[-half:]] if hidden > 1 else rows
+
+
+def _format_warning(warning: dict[str, Any]) -> str:
+    similar = f" (and {warning['count'] - 1} similar)" if warning["count"] > 1 else ""
+    text = warning["text"].removeprefix(f"{warning['node']} ")
+    return f"{warning['node'] or 'lab'} at {warning['at_ms'] / 1000:.1f} s: {text}{similar}"
 
 
 def _message_row(report: dict[str, Any]) -> Row:

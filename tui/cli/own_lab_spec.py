@@ -15,14 +15,17 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.servers.loading import is_server_file
-from cluster.supervisor.own.options import parse_clients, parse_leader, parse_nodes, resolve_command, user_python_path
+from cluster.supervisor.own.options import parse_clients, parse_leader, resolve_command, user_python_path
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli import own_options
+from tui.cli.exits import GOOD, print_error
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
 # The options that apply only to message nodes. Each maps to the advice shown if it is used with a server file.
 _MESSAGE_NODE_OPTIONS = {
+    "node": "set `count` in the server file",
+    "nodes_file": "set `count` in the server file",
     "node_count": "set `count` in the server file",
     "node_names": "set `count` in the server file",
     "latency": "use the latency command in a script or the dashboard",
@@ -70,7 +73,8 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
     )
     assert spec.user_nodes is not None
     assert spec.user_nodes.servers is not None
-    own_options.check_nemesis(spec.user_nodes.nemesis, spec.nodes)
+    if "partition" in spec.user_nodes.nemesis and spec.nodes < 2:
+        raise UsageError("--nemesis partition needs at least 2 servers")
     with_client = sum(server.client is not None for server in spec.user_nodes.servers.servers)
     return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
 
@@ -80,10 +84,12 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         raise UsageError("--allow-external applies only to a server file (FILE.toml)")
     if options["workload"] == "none":
         raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
-    nodes = parse_nodes(options["node_count"], options["node_names"])
+    nodes = own_options.select_nodes(options)
     command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
     own = _parse_shared_options(options, command)
-    own_options.check_nemesis(own.nemesis, len(nodes))
+    if "partition" in own.nemesis and len(nodes) < 2:
+        print_error("ignoring --nemesis partition: it needs at least 2 nodes", GOOD)
+        own = replace(own, nemesis=tuple(kind for kind in own.nemesis if kind != "partition"))
     return LabSpec(
         nodes=len(nodes),
         node_names=nodes,
@@ -123,4 +129,5 @@ def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -
         nemesis=own_options.parse_nemesis(options["nemesis"]),
         nemesis_interval_us=interval_us,
         init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
+        is_strict=options["strict"],
     )

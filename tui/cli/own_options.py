@@ -11,19 +11,24 @@ import secrets
 import shutil
 import time
 from pathlib import Path
+from typing import Any
 
 import click
 
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.maelstrom.nemesis import NEMESIS_KINDS
+from cluster.supervisor.own.options import parse_nodes
+from cluster.text.input_files import read_text
+from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import state_home
 
 LOG_DIRS_KEPT = 50  # each run has its own log directory, and only this many of the newest are kept
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
+_NODES_FILE_BYTES_MAX = 64 * 1024
 _LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
 
 
@@ -45,8 +50,8 @@ def parse_availability(text: str) -> float:
     """Return the required ratio of successful operations, or 0 if there is no requirement."""
     word = text.strip().lower()
     ratio = {"": 0.0, "total": 1.0}.get(word, parse_number(word[:40]))
-    if ratio is None or (word and not 0 < ratio <= 1):
-        raise UsageError(f"--availability: expected 'total' or a ratio greater than 0 and at most 1, got {text[:40]!r}")
+    if ratio is None or not 0 <= ratio <= 1:
+        raise UsageError(f"--availability: expected 'total' or a ratio from 0 to 1, got {text[:40]!r}")
     return ratio
 
 
@@ -62,26 +67,39 @@ def parse_nemesis(text: str) -> tuple[str, ...]:
     return kinds
 
 
-def check_nemesis(kinds: tuple[str, ...], node_count: int) -> None:
-    """Raise `UsageError` if there are too few nodes for one of the faults."""
-    if "partition" in kinds and node_count < 2:
-        raise UsageError("--nemesis partition needs at least 2 nodes")
+def select_nodes(options: dict[str, Any]) -> tuple[NodeId, ...]:
+    """Return the node IDs. As in Maelstrom, the lists of IDs are joined, and a node count overrides them."""
+    count = options["node_count"]
+    names = [read_text(options["nodes_file"], _NODES_FILE_BYTES_MAX)] if options["nodes_file"] else []
+    names.append(options["node_names"])
+    for text in options["node"]:
+        if text.strip().lstrip("+-").isdecimal():
+            count = click.IntRange(1, NODES_MAX).convert(text, click.Option(["-n"]), None)
+        else:
+            names.append(text)
+    listed = " ".join(names).strip()
+    nodes = parse_nodes(count, listed)
+    if listed and nodes != parse_nodes(None, listed):
+        print_error(f"ignoring --nodes: --node-count {count} overrides it", GOOD)
+    return nodes
 
 
 def create_log_dir() -> str:
     """Create a directory for this run's node logs, and remove the oldest log directories.
 
-    Return the new directory's path, or "" if it cannot be created.
+    Return the new directory's path, or print a warning and return "" if it cannot be created.
     """
     home = state_home()
     if home is None:
+        print_error("the nodes' logs will not be kept: cannot create the state directory", GOOD)
         return ""
     directory = home / "own" / f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"
     try:
         directory.parent.mkdir(mode=0o700, exist_ok=True)
         directory.mkdir(mode=0o700)
         _remove_old_logs(directory.parent)
-    except OSError:
+    except OSError as error:
+        print_error(f"the nodes' logs will not be kept: cannot create {directory}: {error.strerror}", GOOD)
         return ""
     return str(directory)
 

@@ -51,6 +51,8 @@ class Workload:
 
     # Whether the final reads must succeed on every running node. If False, one node is enough.
     reads_every_node: ClassVar[bool] = False
+    # Maelstrom waits this long after the last fault before it reads.
+    convergence_timeout_us: ClassVar[Micros] = 10 * SECOND
 
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         self._options = options
@@ -69,7 +71,10 @@ class Workload:
         raise NotImplementedError
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        """Return the history value of a successful operation. Raise `InvalidMessage` if the response is malformed."""
+        """Return the history value of a successful operation. Raise `InvalidMessage` if the response is malformed.
+
+        Use `take_field` to read the result, so that the caller can see whether the response has any other field.
+        """
         raise NotImplementedError
 
     def handle_failure(self, operation: Operation) -> None:
@@ -84,8 +89,8 @@ class Workload:
         return True
 
 
-def require_field(response: Body, field: str, expected_type: Any = Any, type_description: str = "") -> Any:
-    """Return a response field. Raise `InvalidMessage` if the field is missing or is not of `expected_type`.
+def take_field(response: Body, field: str, expected_type: Any = Any, type_description: str = "") -> Any:
+    """Remove a response's field and return it. Raise `InvalidMessage` if it is missing or is not of `expected_type`.
 
     `type_description` names the expected type in the error message.
     """
@@ -96,26 +101,36 @@ def require_field(response: Body, field: str, expected_type: Any = Any, type_des
     except msgspec.ValidationError:
         text = f'"{field}" in {response["type"]} must be {type_description}, got {quote_value(response[field])}'
         raise InvalidMessage(text) from None
-    return response[field]
+    return response.pop(field)
 
 
 class KeyPool:
-    """A fixed number of active integer keys. A key is replaced by a new one after `uses_max` uses."""
+    """A fixed number of active integer keys. A key is replaced by a new one after `uses_max` uses.
 
-    def __init__(self, key_count: int, uses_max: int, rng: Rng) -> None:
+    With `is_skewed`, each key is chosen twice as often as the previous one, as in Elle. The resulting contention
+    exposes anomalies that uniformly chosen keys would hide.
+    """
+
+    def __init__(self, key_count: int, uses_max: int, rng: Rng, *, is_skewed: bool = False) -> None:
         self._uses_max = uses_max
         self._rng = rng
+        self._is_skewed = is_skewed
         self._uses = [0] * key_count
         self.active = list(range(key_count))
         self.created = key_count
 
+    def _pick_slot(self) -> int:
+        if self._is_skewed:
+            return (1 + self._rng.randrange((1 << len(self.active)) - 1)).bit_length() - 1
+        return self._rng.randrange(len(self.active))
+
     def pick(self) -> int:
         """Return a random active key, without counting a use."""
-        return self.active[self._rng.randrange(len(self.active))]
+        return self.active[self._pick_slot()]
 
     def use(self) -> tuple[int, int]:
         """Return a random active key and the number of this use, counted from 1."""
-        slot = self._rng.randrange(len(self.active))
+        slot = self._pick_slot()
         if self._uses[slot] >= self._uses_max:
             self.active[slot] = self.created
             self.created += 1

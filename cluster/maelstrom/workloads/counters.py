@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body
-from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 
@@ -31,8 +31,8 @@ class GrowOnlyCounter(Workload):
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         if operation.is_read:
-            self._last_reads[client.node] = require_field(response, "value", int, "an integer")
-            return response["value"]
+            self._last_reads[client.node] = take_field(response, "value", int, "an integer")
+            return self._last_reads[client.node]
         self._indefinite[operation.value] -= 1
         self._acknowledged_sum += operation.value
         return operation.value

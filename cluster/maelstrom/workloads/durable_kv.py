@@ -15,7 +15,7 @@ from typing import Any, Final
 from cluster.core.types import MS, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.outbox import Clock
-from cluster.maelstrom.workloads.base import Client, Operation, require_field
+from cluster.maelstrom.workloads.base import Client, Operation, take_field
 from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.specs import UserNodeOptions
@@ -45,7 +45,7 @@ class DurableKv(LinKv):
         if not operation.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return super().complete(client, operation, response)
         if operation.is_read:
-            return (require_field(response, "value"),)
+            return (take_field(response, "value"),)
         self._acknowledged.append(operation.key)
         return operation.value
 

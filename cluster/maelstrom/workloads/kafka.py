@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from cluster.core.types import NodeId, Rng
+from cluster.core.types import SECOND, NodeId, Rng
 from cluster.maelstrom.message import Body
-from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 _DEFAULT_KEY_COUNT = 4
@@ -33,6 +33,8 @@ class _Consumer:
 class Kafka(Workload):
     """Generates a random mix of sends, polls, offset commits and queries for the committed offsets."""
 
+    convergence_timeout_us = 20 * SECOND  # after its wait, Maelstrom polls for another 10 s
+
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(
@@ -52,9 +54,11 @@ class Kafka(Workload):
             return Operation("send", [["send", key, message]], {"type": "send", "key": key, "msg": message})
         keys = [str(key) for key in self._keys.active]
         consumer = self._consumers.get(client)
+        if consumer is None:  # as in Maelstrom, a client can poll before it is assigned any log
+            self._consumers[client] = _Consumer(client.process, {})
+            return _build_poll({})
         if (
-            consumer is None
-            or consumer.process != client.process
+            consumer.process != client.process
             or list(consumer.positions) != keys
             or self._rng.random() < _REASSIGN_PROBABILITY
         ):
@@ -75,13 +79,13 @@ class Kafka(Workload):
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         if operation.f == "send":
             _, key, message = operation.value[0]
-            offset = require_field(response, "offset", int, "an integer")
+            offset = take_field(response, "offset", int, "an integer")
             self._highest_sent[key] = max(offset, self._highest_sent.get(key, offset))
             return [["send", key, [offset, message]]]
         if operation.f == "poll":
             return [["poll", self._complete_poll(self._consumers[client], response)]]
         if operation.f == "list_committed_offsets":
-            offsets = require_field(response, "offsets", dict[str, int | None] | None, "an object of integers") or {}
+            offsets = take_field(response, "offsets", dict[str, int | None] | None, "an object of integers") or {}
             offsets = {key: offset for key, offset in offsets.items() if offset is not None}
             self._committed |= offsets
             return offsets
@@ -90,7 +94,7 @@ class Kafka(Workload):
     def _complete_poll(self, consumer: _Consumer, response: Body) -> dict[str, list[Any]]:
         """Advance the consumer past the polled messages, and return those messages by key."""
         shape = dict[str, list[tuple[int, Any]] | None] | None
-        logs = require_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays") or {}
+        logs = take_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays") or {}
         polled = {key: entries for key, entries in logs.items() if entries}
         consumer.has_advanced = False
         for key in polled.keys() & consumer.positions.keys():

@@ -11,11 +11,12 @@ from typing import Any
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.maelstrom.message import Body
-from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 _HOT_KEYS = 2
 _OPERATIONS_PER_KEY = 200
+_NEVER_WRITTEN = 0
 _INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
 
 
@@ -25,6 +26,7 @@ class LinKv(Workload):
         self._keys = KeyPool(options.key_count or _HOT_KEYS, _OPERATIONS_PER_KEY, rng)
         self._last_value = 0
         self._last_seen: dict[str, int] = {}  # by key, so that a compare-and-set often succeeds
+        self._has_swapped = False
 
     @property
     def timeout_us(self) -> Micros:
@@ -35,21 +37,31 @@ class LinKv(Workload):
         choice = self._rng.random()
         if choice < 0.5:
             return build_read(key)
-        self._last_value += 1
-        expected = self._last_seen.get(str(key))
-        if choice < 0.8 or expected is None:
+        if choice < 0.75:
+            self._last_value += 1
             return build_write(key, self._last_value)
+        # Without concurrent writes, only a value that is wrong on purpose shows whether the node compares at all.
+        return self._build_cas(key, self._last_seen.get(str(key), _NEVER_WRITTEN) if choice < 0.95 else _NEVER_WRITTEN)
+
+    def _build_cas(self, key: int, expected: int) -> Operation:
+        self._last_value += 1
         request = {"type": "cas", "key": key, "from": expected, "to": self._last_value}
         return Operation("cas", (expected, self._last_value), request, key=str(key))
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        values = (require_field(response, "value"),) if operation.is_read else operation.value
+        values = (take_field(response, "value"),) if operation.is_read else operation.value
         if type(values[-1]) is int:
             self._last_seen[operation.key] = values[-1]
+        self._has_swapped |= operation.f == "cas"
         return values
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        return map(build_read, self._keys.active)
+        """Read the active keys. If no compare-and-set has succeeded, as under heavy contention, also try one now."""
+        yield from map(build_read, self._keys.active)
+        for key in self._keys.active:
+            if not self._has_swapped and str(key) in self._last_seen:
+                yield self._build_cas(key, self._last_seen[str(key)])
+                yield build_read(key)
 
 
 def parse_key_or_value(text: str) -> int | str:

@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body, canonical_json
 from cluster.maelstrom.topology import build_topology
-from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 
@@ -37,7 +37,7 @@ class GrowOnlySet(Workload):
             self._unconfirmed.discard(operation.value)
             return operation.value
         # Go encodes an empty slice as null.
-        elements = require_field(response, self.read_field, list | None, "an array") or []
+        elements = take_field(response, self.read_field, list | None, "an array") or []
         self._last_reads[client.node] = elements
         if self._unconfirmed:
             self._unconfirmed.difference_update(element for element in elements if type(element) is int)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.maelstrom.message import Body
-from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, take_field
 
 
 class Echo(Workload):
@@ -17,7 +17,7 @@ class Echo(Workload):
         return Operation("echo", payload, {"type": "echo", "echo": payload})
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        return {"echo": require_field(response, "echo")}
+        return {"echo": take_field(response, "echo")}
 
 
 class UniqueIds(Workload):
@@ -25,4 +25,4 @@ class UniqueIds(Workload):
         return Operation("generate", None, {"type": "generate"})
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        return require_field(response, "id")
+        return take_field(response, "id")

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from cluster.core.types import NodeId, Rng
 from cluster.maelstrom.message import Body, InvalidMessage, quote_value
-from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
+from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 _DEFAULT_KEY_COUNT = 10
@@ -27,9 +27,8 @@ class RwRegister(Workload):
 
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
-        self._keys = KeyPool(
-            options.key_count or _DEFAULT_KEY_COUNT, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng
-        )
+        key_count = options.key_count or _DEFAULT_KEY_COUNT
+        self._keys = KeyPool(key_count, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng, is_skewed=True)
 
     def next_operation(self, client: Client) -> Operation:
         """Generate a random transaction."""
@@ -48,7 +47,7 @@ class RwRegister(Workload):
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         """Return the response's micro-operations, for the history. Raise `InvalidMessage` if they are invalid."""
-        micro_ops = require_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
+        micro_ops = take_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
         if len(micro_ops) != len(operation.value) or not all(map(_matches_request, operation.value, micro_ops)):
             expected = quote_value(operation.value)
             raise InvalidMessage(

@@ -66,7 +66,7 @@ class Gateway:
         self._adapter_started_us: dict[NodeId, Micros] = {}  # of those that have not acknowledged `init`
         self._ready_servers: set[NodeId] = set()
         self._requests: dict[str, asyncio.Task[None]] = {}  # of the built-in clients, by client name
-        self.clients = Clients(workload, self, clock, outbox)
+        self.clients = Clients(workload, self, clock, outbox, allows_extra_fields=True)
 
     def next_id(self) -> int:
         return 0  # requests to servers are not logged, so they need no ID
@@ -132,10 +132,7 @@ class Gateway:
         body = await self._built_in[request.dest].execute(decode_body(request))
         del self._requests[request.src]
         line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
-        try:
-            self._receive(parse_line(0, request.dest, line))
-        except InvalidMessage as error:  # a value that another client wrote can be too large
-            self._warn(request.dest, str(error))
+        self._receive(parse_line(0, request.dest, line))
 
     def _warn(self, node: NodeId, text: str) -> None:
         self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", ProblemKind.WARNING)

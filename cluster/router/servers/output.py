@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from cluster.clock.monotonic import now_us
+from cluster.maelstrom.outbox import Outbox
 from cluster.router.pipes import READ_BYTES_MAX, count_unread_bytes, read_available
 from cluster.router.stderr_log import StderrLog
 from cluster.telemetry.traffic import StderrLogged
@@ -20,8 +21,8 @@ from cluster.telemetry.traffic import StderrLogged
 class OutputReader:
     """Saves each process's output in `directory`, in the file `{names[process]}.log`."""
 
-    def __init__(self, directory: Path, names: Mapping[str, str]) -> None:
-        self._log = StderrLog(directory, names)
+    def __init__(self, directory: Path, outbox: Outbox, names: Mapping[str, str]) -> None:
+        self._log = StderrLog(directory, outbox, names)
         self._open: dict[int, str] = {}  # pipe -> process
         self._all_closed = asyncio.Event()
         self._all_closed.set()

@@ -129,9 +129,10 @@ class ServerRouter:
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         log_dir = Path(spec.log_dir)
         self._names = {server.node: server.name for server in spec.servers}
-        self._server_output = OutputReader(log_dir, self._names)
+        self._server_output = OutputReader(log_dir, outbox, self._names)
         self._adapter_output = OutputReader(
             log_dir,
+            outbox,
             {
                 control.adapter_process_name(server.node): control.adapter_process_name(server.name)
                 for server in spec.servers

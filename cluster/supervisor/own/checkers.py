@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -23,21 +23,23 @@ from cluster.core.types import MS, Micros
 from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
-from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
+from cluster.supervisor.own.idle_faults import IdleFaults
 from cluster.supervisor.own.partition_tracker import NEMESIS, PartitionTracker
+from cluster.supervisor.own.successes import SuccessCounter, describe_failed_type
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
-from cluster.telemetry.traffic import RunChecked, TrafficCounted
+from cluster.telemetry.traffic import MessagesManipulated, RunChecked, RunWarning, TrafficCounted
 from cluster.telemetry.violations import ViolationDetail
 
 PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
+STRICT: Final = "strict"  # only with `--strict`; violated by any warning
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
@@ -48,6 +50,8 @@ _CHECK_BY_PROBLEM_KIND = {
 }
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
 _LATENCIES_MAX = 2_000_000
+_WARNINGS_MAX = 200  # of different kinds
+_PARTITION_COMMANDS = ("cut", "isolate")
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 # If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
@@ -67,6 +71,8 @@ class UserNodeCheckers(Checkers):
         self._is_finishing = False
         self._all_latencies_us = array("q")
         self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
+        self._warnings: dict[tuple[str, str], RunWarning] = {}  # by node and kind of problem
+        self._successes = SuccessCounter()
         self._unsupported = ""
         self._terms_seen = 0
         self._traffic = TrafficCounted(0)
@@ -75,6 +81,8 @@ class UserNodeCheckers(Checkers):
         self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
         self._healthy_timeouts = 0
         self._has_nemesis_acted = False
+        self._were_requests_blocked = False  # by something that Maelstrom cannot do
+        self.idle_faults = IdleFaults(counts_losses=options.servers is None)
 
     def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.
@@ -86,6 +94,7 @@ class UserNodeCheckers(Checkers):
             in_lab_time = replace(line, at_us=self._last_line_us)
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
+                self._successes.feed(line)
             if not line.is_final and line.f != "assign":
                 self.stats.count(line)
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
@@ -105,27 +114,42 @@ class UserNodeCheckers(Checkers):
                 if not self._active_fault_ids:
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
+                self.idle_faults.record_traffic(event)
+            case MessagesManipulated():
+                self._were_requests_blocked = True
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan():
                 self._active_fault_ids.add(event.id)
                 self._has_nemesis_acted |= event.by == NEMESIS
+                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._options.servers)
                 self._partitions.record_began(event)
             case FaultEnded():
                 self._active_fault_ids.discard(event.id)
                 self._partitions.record_ended(event.id)
+                self.idle_faults.record_ended(event.id)
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""
         suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
         text = problem.text.removeprefix(f"{problem.node}: ")
-        self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
+        now = now_us()
+        key = (problem.node, problem.code or text)
+        if key in self._warnings or len(self._warnings) < _WARNINGS_MAX or self._is_finishing:
+            earlier = self._warnings.get(key) or RunWarning(now, problem.node, text[:LINE_CHARS_MAX], 0)
+            self._warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
+        self._publish(NodeWarning(problem.node, now, text + suppressed))
         if problem.kind is ProblemKind.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
+        elif problem.kind is ProblemKind.WARNING and self._options.is_strict:
+            self._fail_check(STRICT, problem)
         elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
-            first, count = self._violations.get(check, (problem, 0))
-            self._violations[check] = (first, count + 1 + problem.suppressed)
-            self._emit_problem_statuses(now_us())
+            self._fail_check(check, problem)
+
+    def _fail_check(self, check: str, problem: Problem) -> None:
+        first, count = self._violations.get(check, (problem, 0))
+        self._violations[check] = (first, count + 1 + problem.suppressed)
+        self._emit_problem_statuses(now_us())
 
     def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
         """Emit the statuses that changed. `received_until_us` is unused, because the history arrives in order."""
@@ -146,36 +170,46 @@ class UserNodeCheckers(Checkers):
     def _emit_problem_statuses(self, now: Micros) -> None:
         """Publish the status of the checks that `report_problem` can fail."""
         counts = self._count_checked()
+        if self._options.is_strict:
+            counts[STRICT] = self._traffic.messages
         for check in dict.fromkeys((*counts, *self._violations)):
             checked = counts.get(check, 0)
             if check in self._violations:
                 first, count = self._violations[check]
+                nodes = (first.node,) if first.node else ()
                 more = f" (and {count - 1} more)" if count > 1 else ""
-                self._emit_status(
-                    check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail((first.node,))), now
-                )
+                self._emit_status(check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail(nodes)), now)
             else:
                 self._emit_status(check, CheckStatus(OK, checked, ""), now)
 
     # ---- the end of the run -----------------------------------------------------------------------------------------
 
-    async def finish(self) -> None:
-        """Run the final checks, and publish their statuses and the run's summary (`RunChecked`)."""
+    async def finish(self, notes: Sequence[str] = ()) -> None:
+        """Run the final checks, and publish their statuses and the run's summary (`RunChecked`), with these `notes`."""
         self._is_finishing = True
-        result = await asyncio.to_thread(self._check.finish)
+        result = await asyncio.to_thread(self._check.finish, were_requests_blocked=self._were_requests_blocked)
+        for text in (*self.idle_faults.describe(), *result.warnings):
+            self.report_problem(Problem("", ProblemKind.WARNING, text))
+        for line in self._successes.last_failures.values():
+            if line.error == INVALID_RESPONSE:
+                warning = self._warnings.get((line.node, f"invalid {line.f}"))
+                text = describe_failed_type(line) + (f": {warning.text}" if warning else "")
+                self._fail_check(PROTOCOL, Problem(line.node, ProblemKind.VIOLATION, text))
         now = now_us()
         self._publish(self.stats.build_event(now))
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)
+        is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
         self._publish(
             RunChecked(
                 now,
-                vacuous_reason=self._explain_vacuity(result.vacuous_reason),
+                vacuous_reason="" if is_violated else self._explain_vacuity(result.vacuous_reason)[:LINE_CHARS_MAX],
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
-                notes=self._build_notes(result),
+                notes=(*self._build_notes(), *notes),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
                 cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
+                warnings=tuple(self._warnings.values()),
             )
         )
 
@@ -186,7 +220,7 @@ class UserNodeCheckers(Checkers):
 
     def _check_availability(self) -> CheckStatus:
         invoked = self.stats.counts["invoke"]
-        succeeded = self.stats.counts["ok"]
+        succeeded = self._successes.available
         if not invoked:
             return CheckStatus(UNKNOWN, 0, "no operation was invoked")
         required = self._options.availability
@@ -197,9 +231,16 @@ class UserNodeCheckers(Checkers):
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
         if self._unsupported:
             return self._unsupported
+        if self._successes.last_failures:
+            return describe_failed_type(next(iter(self._successes.last_failures.values())))
         if self.stats.counts["ok"] < SUCCESSES_MIN:
             return f"only {self.stats.counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
-        return checker_reason or self._describe_ineffective_partition()
+        return checker_reason or self._describe_missing_fault()
+
+    def _describe_missing_fault(self) -> str:
+        if self._options.nemesis and not self._has_nemesis_acted:
+            return "the run ended before the nemesis injected a fault; use a longer --for"
+        return self._describe_ineffective_partition()
 
     def _describe_ineffective_partition(self) -> str:
         """Describe a partition that dropped no message although the nodes exchanged messages, or return ""."""
@@ -208,13 +249,9 @@ class UserNodeCheckers(Checkers):
         )
         return "" if number is None else f"partition #{number} dropped no message between nodes"
 
-    def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
-        """Return caveats about the result, for example that the run ended before any fault was injected."""
+    def _build_notes(self) -> tuple[str, ...]:
+        """Return caveats about the result, for example that many operations timed out without a fault."""
         notes = []
-        if self._options.nemesis and not self._has_nemesis_acted and result.status.state == OK:
-            notes.append("the run ended before the nemesis injected a fault; use a longer --for")
-        if result.status.state == OK and (unpolled := (result.metrics or {}).get("unpolled")):
-            notes.append(f"the last {unpolled:.0f} acknowledged messages were never polled, so they may have been lost")
         if self._partitions.has_partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
         invoked = self.stats.counts["invoke"]

@@ -13,7 +13,7 @@ class FinalResult(NamedTuple):
 
     `witness` describes the operations that prove a violation. If the history gave the checker nothing to test, the
     check is *vacuous*, and `vacuous_reason` says why. Otherwise `vacuous_reason` is empty. `cited` links the
-    rows of `witness` to their messages.
+    rows of `witness` to their messages. `warnings` describes irregularities that show no lost or wrong data.
     """
 
     status: CheckStatus
@@ -21,6 +21,7 @@ class FinalResult(NamedTuple):
     vacuous_reason: str = ""
     metrics: dict[str, float] | None = None
     cited: tuple[CitedOperation, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 def format_message_ids(operation: CitedOperation) -> str:

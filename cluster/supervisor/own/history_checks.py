@@ -17,8 +17,8 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import check_workload
-from cluster.check.workloads.report import explain_anomaly, summarize_result
-from cluster.check.workloads.result import Anomaly, Verdict
+from cluster.check.workloads.report import explain_anomaly, summarize_anomaly, summarize_result
+from cluster.check.workloads.result import Anomaly, Reason, Verdict
 from cluster.supervisor.own.final_result import FinalResult, format_message_ids
 from cluster.supervisor.own.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
@@ -44,8 +44,12 @@ class HistoryCheck(Protocol):
 
     def status(self) -> CheckStatus: ...
 
-    def finish(self) -> FinalResult:
-        """Check the complete history. This can take many seconds."""
+    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
+        """Check the complete history. This can take many seconds.
+
+        Set `were_requests_blocked` if even a correct node could not respond to every request, for example because it
+        was paused.
+        """
         ...
 
 
@@ -90,7 +94,7 @@ class BatchCheck:
             return CheckStatus(UNKNOWN, 0, f"the history exceeds {limits}; use a lower --rate or a shorter run")
         return CheckStatus(UNKNOWN, 0, "checked at the end of the run")
 
-    def finish(self) -> FinalResult:
+    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
         if self._is_full:
             return FinalResult(self.status())
         count = len(self._history.operations)
@@ -99,14 +103,18 @@ class BatchCheck:
         except Malformed as error:
             return FinalResult(CheckStatus(UNKNOWN, 0, f"the checker cannot interpret a response: {error}"))
         summary = summarize_result(result)
-        metrics = {name: float(value) for name, value in result.metrics.items()}
+        checked = FinalResult(
+            CheckStatus(OK, count, ""),
+            metrics={name: float(value) for name, value in result.metrics.items()},
+            warnings=tuple(map(summarize_anomaly, result.warnings)),
+        )
         if result.verdict is Verdict.INVALID:
             witness, cited = self._build_witness(result.anomalies)
-            return FinalResult(CheckStatus(VIOLATED, count, summary), witness, metrics=metrics, cited=cited)
-        if result.verdict is Verdict.VALID:
-            return FinalResult(CheckStatus(OK, count, ""), metrics=metrics)
+            return checked._replace(status=CheckStatus(VIOLATED, count, summary), witness=witness, cited=cited)
+        if result.verdict is Verdict.VALID or (result.reason is Reason.UNANSWERED_ECHO and were_requests_blocked):
+            return checked
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""
-        return FinalResult(CheckStatus(UNKNOWN, count, summary), vacuous_reason=vacuous, metrics=metrics)
+        return checked._replace(status=CheckStatus(UNKNOWN, count, summary), vacuous_reason=vacuous)
 
     def _build_witness(self, anomalies: Sequence[Anomaly]) -> tuple[tuple[str, ...], tuple[CitedOperation, ...]]:
         """Return the rows that explain the anomalies, and the operations that these rows describe."""

@@ -169,12 +169,12 @@ class UserNodeLab(Lab):
     async def _run_nemesis(self, execute: ExecuteCommand) -> None:
         nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, random.Random(self.launcher.seed))
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
+        healed_us = self.options.nemesis_interval_us or NEMESIS_HEALED_US
+        await self.clock.sleep(min(healed_us, NEMESIS_HEALED_US))  # a run may be no longer than one interval
         while True:
-            await self.clock.sleep(self.options.nemesis_interval_us or NEMESIS_HEALED_US)
-            execute(
-                NEMESIS, 0, f"{nemesis.next_fault(find_running_leader(self.event_hub.view))} for {faulty_us // 1_000}ms"
-            )
-            await self.clock.sleep(faulty_us)
+            for command in nemesis.next_fault(find_running_leader(self.event_hub.view)):
+                execute(NEMESIS, 0, f"{command} for {faulty_us // 1_000}ms")
+            await self.clock.sleep(faulty_us + healed_us)
 
     def _cancel_schedules(self) -> None:
         """Stop the nemesis, and the timer that ends the run."""
@@ -200,9 +200,19 @@ class UserNodeLab(Lab):
         await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
-            await self.checkers.finish()
+            await self.checkers.finish(self._describe_omissions())
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
+
+    def _describe_omissions(self) -> list[str]:
+        """Return a note for each log that the rate limits cut short in the recording."""
+        view = self.event_hub.view.traffic
+        omitted = {"messages": view.messages_skipped, "stderr lines": view.stderr_skipped}
+        return [
+            f"the recording omits {count} {name} that exceeded the rate limit"
+            for name, count in omitted.items()
+            if count and self._spec.record
+        ]
 
     def _have_nodes_recovered(self, view: ClusterView) -> bool:
         return all(
@@ -220,6 +230,8 @@ class UserNodeLab(Lab):
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():
+                for fault in self.fault_table.active():
+                    self.checkers.idle_faults.record_active(fault)
                 paused = tuple(filter(self.fault_table.is_paused, self.launcher.nodes))
                 if paused != self._paused:
                     self._paused = paused

@@ -16,7 +16,10 @@ _CLIENT_COUNT = re.compile(r"([0-9]{1,6})(n?)\Z")
 
 
 def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
-    """Return the node IDs. `count` is `--node-count`, and `names` is `--nodes`, such as "3" or "n1,n2,n3"."""
+    """Return the node IDs. `count` is `--node-count`, and `names` is `--nodes`, such as "3" or "n1,n2,n3".
+
+    As in Maelstrom, `count` overrides a different number of `names`.
+    """
     names = names.strip().lower()
     if not names:
         return tuple(f"n{number}" for number in range(count or DEFAULT_NODES))
@@ -32,7 +35,7 @@ def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
     if len(set(nodes)) < len(nodes):
         raise UsageError(f"--nodes: {next(node for node in nodes if nodes.count(node) > 1)} is listed twice")
     if count is not None and count != len(nodes):
-        raise UsageError(f"--node-count is {count}, but --nodes has {len(nodes)}; pass only one of them")
+        return parse_nodes(count, "")
     return nodes
 
 

@@ -7,20 +7,25 @@ At the end, the slower *batch checker* (`cluster.check.history_checker`) decides
 
 from __future__ import annotations
 
+from collections import Counter
+
 from cluster.check.bounds import Bounds
 from cluster.check.formats.jsonl import entries_of_recording
 from cluster.check.history_checker import LINEARIZABLE, check_history
 from cluster.check.live_checker import VIOLATIONS_MAX, LiveChecker
 from cluster.check.operations import Operation, build_operations
+from cluster.check.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.check.witness import Witness, WitnessOperation, build_witness
 from cluster.supervisor.own.final_result import FinalResult, format_message_ids
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.violations import ViolationDetail
 
-# Histories are kept for the most recently used keys: twice as many keys as are in use at a time, plus this margin.
-_IDLE_KEYS_KEPT = 100
+# Histories are kept for the most recently used keys: twice as many keys as are in use at a time, plus a margin. The
+# margin is larger for keys that have an unfinished operation.
+_IDLE_KEYS_KEPT = 10
+_PENDING_KEYS_KEPT = 100
 _KEY_LINES_MAX = 10_000  # history lines kept per key; the batch checker cannot check a key with more
 _PAST_TENSE_BY_OPERATION = {"read": "read", "write": "wrote", "cas": "swapped"}
 
@@ -36,8 +41,11 @@ class RegisterCheck:
         self._recent: dict[str, list[HistoryLine]] = {}  # by key, least recently used first
         self._suspect: dict[str, list[HistoryLine]] = {}  # of idle keys that are violated or undecided
         self._incomplete: set[str] = set()  # the keys that have lost lines
+        self._pending = Counter[str]()  # the number of unfinished operations of each recent key
         self._has_write = False
         self._has_final_read = False
+        self._first_refusal: UnexplainedRefusal | None = None
+        self._refusal_count = 0
 
     def feed(self, line: HistoryLine) -> None:
         self._checker.feed(line)
@@ -46,21 +54,45 @@ class RegisterCheck:
             self._has_write |= line.value != (None,)
         lines = self._recent.pop(line.key, None) or self._suspect.pop(line.key, [])
         self._recent[line.key] = lines
+        self._pending[line.key] += 1 if line.kind == "invoke" else -1
         if len(lines) < _KEY_LINES_MAX:
             lines.append(line)
         else:
             self._incomplete.add(line.key)
         if len(self._recent) > self._keys_max:
-            self._retire_key(next(iter(self._recent)))
+            key = next(iter(self._recent))
+            if not self._pending[key] or len(self._recent) > self._keys_max + _PENDING_KEYS_KEPT:
+                self._retire_key(key)
 
     def _retire_key(self, key: str) -> None:
         """Stop checking an idle key. Keep its history only if the batch checker will need it."""
         lines = self._recent.pop(key)
+        del self._pending[key]
         self._checker.compact_key(key)
         if key in self._violated_or_undecided_keys():
             self._suspect[key] = lines
         else:
+            self._find_refusals(key, lines)
             self._incomplete.add(key)
+
+    def _find_refusals(self, key: str, lines: list[HistoryLine]) -> None:
+        """Count the compare-and-set operations that were refused although the key had the expected value."""
+        if key not in self._incomplete and any(line.error == NOT_SWAPPED for line in lines):
+            for operations in build_operations(entries_of_recording(lines)).by_key.values():
+                refusals = find_unexplained_refusals(operations)
+                self._first_refusal = self._first_refusal or next(iter(refusals), None)
+                self._refusal_count += len(refusals)
+
+    def _describe_refusals(self) -> tuple[str, ...]:
+        if self._first_refusal is None:
+            return ()
+        cas, evidence = self._first_refusal
+        similar = f" (and {self._refusal_count - 1} similar)" if self._refusal_count > 1 else ""
+        before = _describe_action(evidence.f, _values_of(evidence))
+        return (
+            f"{cas.node} refused a cas of c{cas.process} that expected {_unquote(cas.expect)}, although "
+            f"c{evidence.process} {before} and no other value was written since{similar}",
+        )
 
     def _violated_or_undecided_keys(self) -> list[str]:
         checker = self._checker
@@ -85,7 +117,13 @@ class RegisterCheck:
             return "no write succeeded"
         return "" if self._has_final_read else "no read followed the last write"
 
-    def finish(self) -> FinalResult:
+    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
+        result = self._check_remaining_keys()
+        for key, lines in (self._suspect | self._recent).items():
+            self._find_refusals(key, lines)
+        return result._replace(warnings=self._describe_refusals())
+
+    def _check_remaining_keys(self) -> FinalResult:
         checker = self._checker
         checker.finish()
         status = self.status()

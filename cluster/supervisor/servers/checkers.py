@@ -18,7 +18,6 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Publish
 from cluster.supervisor.own.checkers import ELECTION_SAFETY, NO_CRASHES, PROTOCOL, UserNodeCheckers
-from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.servers.durability import DurabilityCheck
 from cluster.supervisor.servers.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.telemetry.events import Event
@@ -86,11 +85,7 @@ class ServerCheckers(UserNodeCheckers):
 
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run proves nothing, or "". `checker_reason` is the reason from the workload's check."""
-        return (
-            super()._explain_vacuity(checker_reason)
-            if self._options.workload
-            else self._describe_ineffective_partition()
-        )
+        return super()._explain_vacuity(checker_reason) if self._options.workload else self._describe_missing_fault()
 
     def _describe_ineffective_partition(self) -> str:
         """Describe why an injected partition did not separate the servers, or return "" if all took effect."""
@@ -104,7 +99,7 @@ class ServerCheckers(UserNodeCheckers):
         number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
         return "" if number is None else f"partition #{number} blocked no traffic between servers"
 
-    def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
+    def _build_notes(self) -> tuple[str, ...]:
         """Return the remarks for the run's final report, such as the periods with two leaders."""
         notes = [
             f"{self._describe_leaders(overlap)} "
@@ -113,7 +108,7 @@ class ServerCheckers(UserNodeCheckers):
         ]
         if not self._options.workload:
             notes.append("no workload ran, so no client history was checked")
-        return (*notes, *super()._build_notes(result))
+        return (*notes, *super()._build_notes())
 
     def _compute_metrics(self) -> dict[str, float]:
         metrics = super()._compute_metrics()

@@ -10,6 +10,7 @@ from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.workloads import WORKLOADS
 from cluster.supervisor.own.history_checks import create_history_check
 from cluster.telemetry.events import NodeReady
+from cluster.telemetry.history_line import INVALID_RESPONSE
 from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
 from tests.cluster.router.tiny_node import Node
 
@@ -27,6 +28,7 @@ def outcomes(lab):
     [
         ("put a 1", 11, "fail"),
         ("put a 1", 0, "info"),
+        ("put a 1", None, "info"),
         ("put a 1", 13, "info"),
         ("put a 1", 1000, "info"),
         ("get a", 13, "fail"),
@@ -34,7 +36,7 @@ def outcomes(lab):
     ],
 )
 def test_error_code_determines_the_outcome(command, code, outcome):
-    lab = responding(type="error", code=code)
+    lab = responding(type="error", **({} if code is None else {"code": code}))
     assert lab.command(command).is_ok == (outcome == "ok")
     assert outcomes(lab) == [outcome]
     assert not lab.problems
@@ -43,7 +45,7 @@ def test_error_code_determines_the_outcome(command, code, outcome):
 def test_error_10_reports_the_wrong_workload():
     lab = responding(type="error", code=10)
     lab.command("get a")
-    assert [problem.kind for problem in lab.problems] == [ProblemKind.UNSUPPORTED]
+    assert [(problem.kind, "--workload" in problem.text) for problem in lab.problems] == [(ProblemKind.WARNING, True)]
 
 
 @pytest.mark.parametrize(
@@ -57,19 +59,30 @@ def test_error_10_reports_the_wrong_workload():
         ({"value": 1, "in_reply_to": None}, 'no "in_reply_to"'),
     ],
 )
-def test_invalid_response_is_a_violation_and_the_operation_completes(body, cause):
+def test_invalid_response_is_a_warning_and_the_operation_completes(body, cause):
     lab = responding(**body)
     lab.command("get a")
     assert cause in lab.problems[0].text
+    assert {problem.kind for problem in lab.problems} == {ProblemKind.WARNING}
     assert outcomes(lab) == ["fail"]
 
 
-def test_duplicate_response_is_a_violation():
+@pytest.mark.parametrize("body", [{"type": "write_ok"}, {"type": "error", "code": 11}])
+def test_first_response_counts_and_a_later_one_is_a_warning(body):
     lab = responding()
     lab.command("put a 1")
-    lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
-    assert "duplicate response" in lab.problems[0].text
+    lab.write("n0", f"c{lab.history[0].process}", {**body, "in_reply_to": 1})
+    assert [(problem.kind, problem.code) for problem in lab.problems] == [(ProblemKind.WARNING, "duplicate")]
     assert outcomes(lab) == ["ok"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_rejected"), [({"msg_id": 4}, False), ({"msg_id": None}, True), ({"key": 1}, True)]
+)
+def test_response_that_maelstrom_rejects_is_checked_but_marked(fields, is_rejected):
+    lab = responding(value=3, **fields)
+    assert lab.command("get a").value == "3"
+    assert (lab.history[-1].kind, bool(lab.history[-1].error), len(lab.problems)) == ("ok", is_rejected, is_rejected)
 
 
 @pytest.mark.parametrize(("delay_us", "outcome"), [(SECOND, "ok"), (LATE_RESPONSE_WINDOW_US + SECOND, "info")])
@@ -79,6 +92,7 @@ def test_timed_out_write_stays_open_for_a_late_response(delay_us, outcome):
     lab.run(delay_us, 100 * MS)
     lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
     assert outcomes(lab) == [outcome]
+    assert lab.history[-1].error
     assert lab.engine.count_traffic().late == 1
     assert all(problem.kind is ProblemKind.WARNING for problem in lab.problems)
 
@@ -132,7 +146,7 @@ def check_run(workload, create_node):
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_single_copy_passes(workload):
     result = check_run(workload, lambda: Node(is_set=workload == "g-set").receive)
-    assert (result.status.state, result.vacuous_reason) == ("ok", "")
+    assert (result.status.state, result.vacuous_reason, result.warnings) == ("ok", "", ())
     assert result.status.checked > 200
 
 
@@ -157,15 +171,37 @@ def test_wrong_echo_fails():
         ("txn-list-append", {"txn": [["r", 999, None]]}),
     ],
 )
-def test_malformed_result_is_a_protocol_violation(workload, fields):
-    lab = Harness(lambda: lambda message: reply(message, **fields), workload=workload)
+def test_malformed_result_is_a_warning_and_no_success(workload, fields):
+    lab = Harness(lambda: lambda message: acknowledge_setup(message) or reply(message, **fields), workload=workload)
     lab.engine.set_rate(100)
     lab.run(200 * MS)
-    assert {problem.kind for problem in lab.problems} == {ProblemKind.VIOLATION}
+    assert {problem.kind for problem in lab.problems} == {ProblemKind.WARNING}
+    assert any(line.error == INVALID_RESPONSE for line in lab.history)
+    assert all(line.error for line in lab.history if line.kind == "ok" and line.f != "assign")
 
 
 def test_witness_lists_every_lost_value():
-    result = check_run("broadcast", lambda: lambda message: reply(message, messages=[]))
+    def forget(message):
+        return reply(message, messages=[]) if message["body"]["type"] == "read" else reply(message)
+
+    result = check_run("broadcast", lambda: forget)
     listed = " ".join(result.witness[2:]).partition(":")[2].split(",")
     assert sorted(map(int, listed)) == list(range(int(result.metrics["lost"])))
     assert result.witness[1].endswith(f"without {int(listed[0])}")
+
+
+def test_final_reads_try_a_cas_if_none_has_succeeded():
+    node = Node()
+    is_contended = True
+
+    def receive(message):
+        if is_contended and message["body"]["type"] == "cas":
+            return reply(message, type="error", code=11)
+        return node.receive(message)
+
+    lab = Harness(lambda: receive, nodes=1)
+    lab.engine.set_rate(100)
+    lab.run(SECOND)
+    is_contended = False
+    lab.command("finish")
+    assert [line.is_final for line in lab.history if (line.f, line.kind) == ("cas", "ok")] == [True]

@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.maelstrom.generator import CONVERGENCE_TIMEOUT_US
+from cluster.maelstrom.workloads.base import Workload
 from cluster.supervisor.own.history_checks import create_history_check
 from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
+
+CONVERGENCE_TIMEOUT_US = Workload.convergence_timeout_us
 
 
 def run_workload(lab):
@@ -44,7 +46,8 @@ class LaggingStore:
         if self._adds == "fail" and any(self.added):
             return reply(message, type="error", code=11)
         self.added.append(body.get("delta", body.get("element")))
-        return reply(message, type="error", code=13) if self._adds == "crash" else reply(message)
+        has_crashed = self._adds == "crash" and len(self.added) > 1
+        return reply(message, type="error", code=13) if has_crashed else reply(message)
 
     def hide_updates(self, duration_us):
         self.visible_us = self.lab.clock.lab_us + duration_us
@@ -101,3 +104,52 @@ def test_finish_delivers_delayed_messages(is_manual):
     assert not lab.received["n1"]
     lab.command("finish")
     assert lab.bodies("n1") == [{"type": "gossip"}]
+
+
+class SeqKvCounter:
+    """A counter with one seq-kv key per node. Without `syncs`, a read may see an old state of the other key."""
+
+    def __init__(self, syncs):
+        self._syncs = syncs
+        self._total = 0
+        self._waiting = {}
+
+    def receive(self, message):
+        body = message["body"]
+        node = message["dest"]
+        if body["type"] == "init":
+            return reply(message)
+        if message["src"] != "seq-kv":
+            self._total += body.get("delta", 0)
+            is_add = body["type"] == "add"
+            steps = [{"type": "write", "key": node, "value": self._total}] if is_add else []
+            steps += [{"type": "write", "key": "sync", "value": message["id"]}] if self._syncs and not is_add else []
+            steps += [] if is_add else [{"type": "read", "key": "n1" if node == "n0" else "n0"}]
+            return self._continue(message, steps, {})
+        return self._continue(*self._waiting.pop(body["in_reply_to"]), body)
+
+    def _continue(self, request, steps, response):
+        if steps:
+            self._waiting[request["id"]] = (request, steps[1:])
+            return {"src": request["dest"], "dest": "seq-kv", "body": {**steps[0], "msg_id": request["id"]}}
+        is_add = request["body"]["type"] == "add"
+        return reply(request) if is_add else reply(request, value=self._total + response.get("value", 0))
+
+
+@pytest.mark.parametrize(("syncs", "states"), [(True, {"ok"}), (False, {"ok", "violated"})])
+def test_repeated_final_reads_do_not_hide_a_stale_read_of_seq_kv(syncs, states):
+    found = set()
+    for seed in range(8):
+        lab = Harness(lambda: SeqKvCounter(syncs).receive, nodes=2, seed=seed, workload="g-counter")
+        run_workload(lab)
+        found.add(finish(lab))
+        assert sum(line.is_final for line in lab.history) == 4
+    assert found == states
+
+
+def test_final_reads_end_at_once_if_reads_are_local():
+    store = LaggingStore("g-set")
+    run_workload(store.lab)
+    began_us = store.lab.clock.lab_us
+    assert finish(store.lab) == "ok"
+    assert store.lab.clock.lab_us - began_us < SECOND

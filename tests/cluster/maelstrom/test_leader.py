@@ -61,14 +61,32 @@ def test_without_terms_the_latest_claimant_leads_until_it_is_silent():
     assert not lab.problems
 
 
+def list_partitions(node_count, leader=None):
+    nemesis = Nemesis(["partition"], [f"n{number}" for number in range(node_count)], random.Random(1))
+    return [nemesis.next_fault(leader) for _ in range(20)]
+
+
 def test_nemesis_pairs_the_leader_with_every_peer():
-    nemesis = Nemesis(["partition"], NODES, random.Random(1))
-    assert {nemesis.next_fault("n2") for _ in range(4)} == {f"partition n2,n{peer} | rest" for peer in (0, 1, 3, 4)}
+    splits = {command for (command,) in list_partitions(5, "n2")[:8:2]}
+    assert splits == {f"partition n2,n{peer} | rest" for peer in (0, 1, 3, 4)}
+
+
+@pytest.mark.parametrize(("node_count", "sizes"), [(2, {1}), (4, {1, 2}), (5, {1, 2}), (25, {1, 8, 12})])
+def test_nemesis_uses_every_shape_of_maelstrom(node_count, sizes):
+    commands = [command for (command,) in list_partitions(node_count)]
+    assert {command.count(",") + 1 for command in commands if command.endswith("| rest")} == sizes
+    assert ("partition ring" in commands) == (node_count > 2)
+
+
+def test_ring_of_three_nodes_blocks_one_peer_of_each_node():
+    sources, targets = zip(*(command.split()[1::2] for command in list_partitions(3)[1]), strict=True)
+    assert sorted(sources) == sorted(targets) == ["n0", "n1", "n2"]
+    assert not set(zip(sources, targets, strict=True)) & set(zip(targets, sources, strict=True))
 
 
 def test_nemesis_alternates_kinds_and_rotates_through_all_nodes():
     nemesis = Nemesis(["kill", "pause"], NODES, random.Random(1))
-    faults = [nemesis.next_fault(None) for _ in range(10)]
+    faults = [command for _ in range(10) for command in nemesis.next_fault(None)]
     assert sorted(faults[::2]) == [f"crash {node}" for node in NODES]
     assert sorted(faults[1::2]) == [f"pause {node}" for node in NODES]
 
@@ -85,7 +103,7 @@ def test_topology_is_connected_and_symmetric(name, count):
 
 
 def test_grid_and_tree_shapes():
-    assert build_topology("grid", NODES)["n1"] == ["n0", "n2", "n4"]
+    assert build_topology("grid", NODES)["n1"] == ["n4", "n2", "n0"]
     assert build_topology("tree3", NODES)["n0"] == ["n1", "n2", "n3"]
 
 

@@ -17,18 +17,52 @@ PING = json.dumps({"src": "n0", "dest": "n1", "body": {"type": "ping"}}).encode(
 
 
 @pytest.mark.parametrize(
-    "line",
+    ("line", "delivered", "warning"),
     [
-        b'{ "id":9,  "body":{"x":1.50,"type":"\xc3\xa9"},"dest":"n1","src":"n0"}',
-        b'{"src":"n0","dest":"n1","body":[1,2]}',
-        b'{"src":"n0","dest":"n1","body":{"type":5,"msg_id":"a"}}',
+        (
+            b' {"body": {"x": 1.50, "type": "\xc3\xa9 a"}, "dest": "n1", "src": "n0"}\r',
+            b'{"id":7,"body":{"x":1.50,"type":"\xc3\xa9 a"},"dest":"n1","src":"n0"}',
+            "",
+        ),
+        (
+            b'{ "id":99,  "body":{"x": 1.50},"dest":"n1","src":"n0"}',
+            b'{"id":7,"body":{"x":1.50},"dest":"n1","src":"n0"}',
+            "",
+        ),
+        (
+            b'{"src":"n0","dest":"n1","body":{"type":5,"msg_id":"a"}}',
+            b'{"id":7,"src":"n0","dest":"n1","body":{"type":5,"msg_id":"a"}}',
+            "",
+        ),
+        (b'{"src":"n0","dest":"n1","body":[1,2]}', b'{"src":"n0","dest":"n1","body":[1,2],"id":7}', "not an object"),
+        (b'{"src":"n0","dest":"n1","body":{},"hop":1}', b'{"src":"n0","dest":"n1","body":{},"hop":1,"id":7}', '"hop"'),
     ],
 )
-def test_message_is_delivered_byte_for_byte(line):
+def test_message_is_delivered_with_its_id_and_its_values_unchanged(line, delivered, warning):
     lab = Harness()
     lab.write_lines("n0", line)
-    assert lab.received["n1"] == [line]
-    assert not lab.problems
+    assert lab.received["n1"] == [delivered]
+    assert [(each.kind, warning in each.text) for each in lab.problems] == [(ProblemKind.WARNING, True)] * bool(warning)
+
+
+def test_every_message_to_a_node_has_a_distinct_id():
+    lab = Harness()
+    lab.command("put a 1")
+    lab.write("n0", "lin-tso", {"type": "ts"})
+    lab.write_lines("n0", PING)
+    ids = [json.loads(line)["id"] for lines in lab.received.values() for line in lines]
+    assert len(set(ids)) == 3
+
+
+def test_responses_to_one_msg_id_are_matched_by_their_sender():
+    lab = Harness()
+    for peer in ("n1", "n2"):
+        lab.write("n0", peer, {"type": "vote", "msg_id": 5})
+    for peer in ("n1", "n2"):
+        lab.write(peer, "n0", {"type": "vote_ok", "in_reply_to": 5})
+    records = lab.records()
+    responses = [record for record in records.values() if record.type.endswith("_ok")]
+    assert [records[record.cause].dest for record in responses] == ["n0", "n1", "n2", "n1", "n2"]
 
 
 def test_partition_applies_to_the_sender_and_not_to_src():
@@ -61,7 +95,8 @@ def test_constant_latency_keeps_order():
 
 def test_throttled_link_delivers_at_its_byte_rate():
     lab = Harness()
-    lab.set_faults(("n0", "n1"), bytes_per_s=10 * (len(PING) + 1))
+    size_bytes = len('{"id":10,"src":"n0","dest":"n1","body":{"type":"ping"}}\n')
+    lab.set_faults(("n0", "n1"), bytes_per_s=10 * size_bytes)
     lab.write_lines("n0", *[PING] * 20)
     lab.run(SECOND)
     assert len(lab.received["n1"]) == 10
@@ -71,7 +106,7 @@ def test_duplicating_link_delivers_two_copies():
     lab = Harness()
     lab.set_faults(("n0", "n1"), duplicate=1.0)
     lab.write_lines("n0", PING)
-    assert lab.received["n1"] == [PING, PING]
+    assert lab.bodies("n1") == [{"type": "ping"}] * 2
     assert lab.engine.network.inboxes["n1"].queued == 0
 
 
@@ -109,10 +144,8 @@ def test_stalled_receiver_loses_messages_instead_of_blocking_the_sender():
         (b'{"src":"n0","dest":"n1","body":{"x":"\xff"}}', "UTF-8"),
         (b'{"src":"n0","dest":"n1","body":' + b"[" * 100_000, "invalid JSON"),
         (b'{"src":"n0","dest":"c999","body":{}}', "unknown dest c999"),
-        (b'{"src":"n0","dest":"lin-kv","body":{}}', 'no "type"'),
         (b'{"src":"x","dest":"lin-kv","body":{"type":"read","key":1}}', "unknown src"),
-        (b'{"src":"n0","dest":"c0","body":{"type":"init_ok"}}', "no request pending"),
-        (b'{"src":"n0","dest":"lin-kv","body":{"type":"read","key":' + b"[" * 101 + b"]" * 101 + b"}}", "nested"),
+        (b'{"src":"","dest":"n2","body":{}}', 'unknown src ""'),
         (None, "4 MiB"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -123,7 +156,23 @@ def test_bad_output_is_a_violation_and_routing_continues(line, cause):
     (problem,) = lab.problems
     assert (problem.node, problem.kind) == ("n0", ProblemKind.VIOLATION)
     assert cause in problem.text
-    assert lab.received["n1"] == [PING]
+    assert lab.bodies("n1") == [{"type": "ping"}]
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        (b'{"src":"n0","dest":"lin-kv","body":{}}', 'no "type"'),
+        (b'{"src":"n0","dest":"c0","body":{"type":"init_ok"}}', "no request pending"),
+        (b'{"src":"n0","dest":"lin-kv","body":{"type":"read","key":' + b"[" * 101 + b"]" * 101 + b"}}", "nested"),
+        (b" \r", "blank line"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_ignored_output_is_a_warning(line, cause):
+    lab = Harness()
+    lab.write_lines("n0", line)
+    assert [(problem.kind, cause in problem.text) for problem in lab.problems] == [(ProblemKind.WARNING, True)]
 
 
 def test_repeated_problem_is_reported_once_per_second_with_a_count():

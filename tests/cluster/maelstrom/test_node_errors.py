@@ -94,3 +94,36 @@ def test_response_to_a_duplicated_init_is_tolerated():
     assert lab.command("dup m1").is_ok
     assert [body["type"] for body in lab.bodies("n0")] == ["init"]
     assert not lab.problems
+
+
+def test_init_is_request_1_on_every_node_and_a_repeated_init_ok_is_a_warning():
+    def receive(message):
+        is_init = message["body"]["type"] == "init"
+        return reply(message, in_reply_to=1) if is_init else None
+
+    lab = Harness(lambda: receive, workload="broadcast")
+    for node in lab.names:
+        lab.write(node, "c0", {"type": "init_ok", "in_reply_to": 1})
+        lab.write(node, "c0", {"type": "topology_ok", "in_reply_to": 2})
+    assert len(lab.of_type(NodeReady)) == 3
+    assert {problem.kind for problem in lab.problems} == {ProblemKind.WARNING}
+
+
+@pytest.mark.parametrize("end", ["finish", "hold off"])
+def test_rule_that_matched_no_message_is_reported(end):
+    lab = Harness(workload="echo")
+    lab.command("hold vote")
+    lab.command("hold gossip")
+    lab.write("n0", "n1", {"type": "gossip"})
+    lab.command(end)
+    assert [problem.text for problem in lab.problems] == ["'hold vote' matched no message"]
+
+
+@pytest.mark.parametrize("fields", [{"type": "error", "code": 10}, {"neighbors": []}])
+def test_topology_response_that_maelstrom_rejects_makes_the_run_vacuous(fields):
+    lab = Harness(
+        lambda: lambda message: reply(message, **fields if "topology" in message["body"] else {}),
+        nodes=1,
+        workload="broadcast",
+    )
+    assert [problem.kind for problem in lab.problems] == [ProblemKind.UNSUPPORTED]

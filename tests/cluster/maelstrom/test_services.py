@@ -6,6 +6,7 @@ import random
 
 import pytest
 
+from cluster.maelstrom.control import ProblemKind
 from cluster.maelstrom.services import SEQ_KV_STATES, create_services
 from tests.cluster.maelstrom.harness import Harness
 
@@ -26,8 +27,42 @@ def test_one_caller_sees_a_register(name):
     assert call(store, "n0", "cas", key=[1], from_=0, to=1, create_if_not_exists=True)["type"] == "cas_ok"
     assert call(store, "n0", "cas", key=[1], from_=True, to=2)["code"] == 22
     assert call(store, "n0", "read", key=[1])["value"] == 1
-    assert call(store, "n0", "write", key=[1])["code"] == 12
     assert call(store, "n0", "ts")["code"] == 10
+
+
+@pytest.mark.parametrize("name", ["lin-kv", "seq-kv"])
+def test_missing_field_is_null(name):
+    store = create(name)
+    assert call(store, "n0", "cas", key="x", to=0, create_if_not_exists=True)["type"] == "cas_ok"
+    assert call(store, "n0", "cas", key="x", to=1)["code"] == 22
+    assert call(store, "n0", "write", key="x")["type"] == "write_ok"
+    assert call(store, "n0", "cas", key="x", to=1)["type"] == "cas_ok"
+    assert call(store, "n0", "read")["code"] == 20
+
+
+def test_lww_kv_converges_after_writes_with_equal_timestamps():
+    for seed in range(100):
+        store = create("lww-kv", seed)
+        for value in (1, 2):
+            call(store, "n0", "write", key="x", value=value)
+        assert len({*[call(store, "n0", "read", key="x").get("value") for _ in range(60)][30:]}) == 1
+
+
+@pytest.mark.parametrize(
+    ("service", "body", "code"),
+    [
+        ("lin-kv", {"type": "delete"}, 10),
+        ("lin-tso", {"type": "read"}, 10),
+        ("lww-kv", {"type": "cas", "key": "x", "to": 1, "create_if_not_exists": True}, 20),
+    ],
+)
+def test_rejected_request_is_named_in_a_warning(service, body, code):
+    lab = Harness()
+    lab.write("n1", service, body)
+    ((response,), (problem,)) = lab.bodies("n1"), lab.problems
+    assert (response["code"], response["in_reply_to"]) == (code, None)
+    assert (problem.node, problem.kind) == ("n1", ProblemKind.WARNING)
+    assert f"{service} rejected m7: {response['text']}" in problem.text
 
 
 def test_seq_kv_reads_are_stale_but_bounded_and_monotonic():

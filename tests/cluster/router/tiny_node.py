@@ -25,7 +25,8 @@ class Store:
     def init(self, body):
         pass
 
-    topology = init
+    def topology(self, body):
+        self.is_broadcast = True
 
     def echo(self, body):
         return {"echo": body["echo"]}
@@ -44,10 +45,13 @@ class Store:
 
     def read(self, body):
         if "key" not in body:
-            return {"messages": self.elements, "value": self.elements if self.is_set else self.total}
+            if self.is_broadcast:
+                return {"messages": self.elements}
+            return {"value": self.elements if self.is_set else self.total}
         return {"value": self.values[body["key"]]} if body["key"] in self.values else {"type": "error", "code": 20}
 
     is_set = False
+    is_broadcast = False
 
     def write(self, body):
         self.values[body["key"]] = body["value"]

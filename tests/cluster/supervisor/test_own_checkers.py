@@ -5,6 +5,10 @@ from __future__ import annotations
 import pytest
 
 from cluster.clock.lab_clock import LabClock
+from cluster.commands.dialect import USER_NODE_LAB
+from cluster.commands.grammar import parse
+from cluster.faults.fault_table import ActiveFault
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.own.checkers import SUCCESSES_MIN, UserNodeCheckers
 from cluster.supervisor.own.crash_logs import find_error
@@ -12,9 +16,11 @@ from cluster.supervisor.own.partition_tracker import NEMESIS
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.log_lines import LOG_LINES_MAX
 from cluster.telemetry.specs import UserNodeOptions
-from cluster.telemetry.traffic import TrafficCounted
+from cluster.telemetry.traffic import LinkTraffic, TrafficCounted
+from cluster.telemetry.user_node_report import list_warnings
 from cluster.telemetry.view import EMPTY
 
 
@@ -31,9 +37,9 @@ class Run:
         for _ in range(writes):
             self.operate("write", (self.value,), "ok", (self.value,))
 
-    def operate(self, f, value, outcome, result, error="", is_final=False):
-        invocation = HistoryLine(1, "invoke", f, "0", value, 1, "n0", is_final=is_final)
-        completion = HistoryLine(1, outcome, f, "0", result, 2, "n0", error, is_final=is_final)
+    def operate(self, f, value, outcome, result, error="", is_final=False, process=1, key="0"):
+        invocation = HistoryLine(process, "invoke", f, key, value, 1, "n0", is_final=is_final)
+        completion = HistoryLine(process, outcome, f, key, result, 2, "n0", error, is_final=is_final)
         self.checkers.add_history(HistoryBatch((invocation, completion), ()), 2)
 
     def partition(self, number, by="you", ends=True):
@@ -117,13 +123,111 @@ async def test_store_that_accepts_no_write_is_vacuous():
     assert (await run.finish()).traffic.result.vacuous_reason
 
 
-@pytest.mark.parametrize("has_fault", [False, True])
-async def test_nemesis_that_injected_nothing_is_noted(has_fault):
+@pytest.mark.parametrize(
+    ("has_fault", "is_violated", "has_advice"), [(False, False, True), (True, False, False), (False, True, False)]
+)
+async def test_nemesis_that_injected_nothing_is_vacuous_unless_a_violation_ended_the_run(
+    has_fault, is_violated, has_advice
+):
     run = Run(nemesis=("partition",))
     if has_fault:
         run.partition(1, NEMESIS)
+    if is_violated:
+        run.checkers.report_problem(Problem("n0", ProblemKind.VIOLATION, "crashed"))
     run.checkers.handle_event(TrafficCounted(0, node_messages=1, drops_by_fault={1: 1}))
-    assert bool((await run.finish()).traffic.result.notes) != has_fault
+    result = (await run.finish()).traffic.result
+    assert ("--for" in result.vacuous_reason, result.notes) == (has_advice, ())
+
+
+@pytest.mark.parametrize(
+    ("outcome", "error"), [("fail", NOT_SWAPPED), ("info", "error 13 (crash)"), ("ok", "late response")]
+)
+@pytest.mark.parametrize("succeeds_later", [False, True])
+async def test_every_operation_type_needs_one_success(outcome, error, succeeds_later):
+    run = Run()
+    run.operate("cas", ("1", "1"), outcome, ("1", "1"), error, process=2)
+    if succeeds_later:
+        run.operate("cas", ("1", "1"), "ok", ("1", "1"))
+    reason = (await run.finish()).traffic.result.vacuous_reason
+    assert reason == ("" if succeeds_later else f"no cas operation succeeded; the last one, on n0: {error}")
+
+
+@pytest.mark.parametrize(("succeeds_later", "state"), [(False, "violated"), (True, "ok")])
+async def test_invalid_responses_violate_the_protocol_only_if_their_type_never_succeeds(succeeds_later, state):
+    run = Run()
+    run.operate("read", (), "fail", (), INVALID_RESPONSE)
+    assert (await run.finish(reads=succeeds_later)).checks["protocol"].state == state
+
+
+async def test_late_response_reduces_availability():
+    run = Run(availability=1.0)
+    run.operate("write", ("1",), "ok", ("1",), "late response")
+    assert (await run.finish()).checks["availability"].state == "violated"
+
+
+@pytest.mark.parametrize(("expected", "warnings"), [("1", 1), ("2", 0)])
+@pytest.mark.parametrize("other_keys", [0, 30])
+async def test_refused_cas_of_the_current_value_is_a_warning(expected, warnings, other_keys):
+    run = Run()
+    run.operate("cas", (expected, "3"), "fail", (expected, "3"), NOT_SWAPPED)
+    for key in range(1, other_keys):
+        run.operate("write", ("1",), "ok", ("1",), key=str(key))
+    view = await run.finish()
+    assert ["refused a cas" in each.text for each in list_warnings(view)] == [True] * warnings
+    assert view.checks["linearizable"].state == "ok"
+
+
+@pytest.mark.parametrize(("has_warning", "state"), [(False, "ok"), (True, "violated")])
+async def test_strict_run_fails_on_a_warning(has_warning, state):
+    run = Run(is_strict=True)
+    if has_warning:
+        run.checkers.report_problem(Problem("n0", ProblemKind.WARNING, "n0: slow"))
+    assert (await run.finish()).checks["strict"].state == state
+
+
+async def test_flood_of_one_warning_hides_no_other():
+    run = Run()
+    run.checkers.report_problem(Problem("n0", ProblemKind.WARNING, "rare", code="rare"))
+    for number in range(2 * LOG_LINES_MAX):
+        run.checkers.report_problem(Problem("n0", ProblemKind.WARNING, f"duplicate {number}", 1, "duplicate"))
+    warnings = list_warnings(await run.finish())
+    assert [(each.text, each.count) for each in warnings] == [("rare", 1), ("duplicate 0", 4 * LOG_LINES_MAX)]
+
+
+@pytest.mark.parametrize(
+    ("text", "target", "dropped", "is_idle"),
+    [
+        ("latency n0>n1 1s", "n1", 0, False),
+        ("latency n0>n1 1s", "n2", 0, True),
+        ("loss n0>n1 1%", "n1", 1, False),
+        ("loss n0>n1 1%", "n1", 0, True),
+    ],
+)
+async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, dropped, is_idle):
+    def count(target, sent, dropped=0):
+        run.checkers.handle_event(
+            TrafficCounted(0, links=(LinkTraffic("n0", target, sent, 0, dropped, 0, 0, 0, 0, 0),))
+        )
+
+    run = Run()
+    count(target, 5)
+    plan = FaultPlan(links=(LinkFault("n0", "n1"),))
+    run.checkers.idle_faults.record_active(
+        ActiveFault(
+            id=1,
+            command=parse(text, USER_NODE_LAB),
+            requested_text=text,
+            client_name="you",
+            targets=(),
+            began_us=0,
+            until_us=0,
+            plan=plan,
+        )
+    )
+    run.checkers.handle_event(FaultEnded(0, 1, "expired", ""))
+    count(target, 9, dropped)
+    count("n1", 20, 10)  # after the fault
+    assert ["fault #1" in each.text for each in list_warnings(await run.finish())] == [True] * is_idle
 
 
 @pytest.mark.parametrize(

@@ -43,9 +43,41 @@ def test_options_follow_the_program_and_its_own_follow_the_separator(started):
     assert (spec.user_nodes.command, spec.node_names) == ((b"sh", b"run", b"--verbose", b"-n", b"9"), ("n3", "n1"))
 
 
-@pytest.mark.parametrize("option", ["--topology=line", "--consistency-models=serializable", "--nemesis-interval=2"])
+@pytest.mark.parametrize(
+    ("line", "names"),
+    [
+        ("-n 2", ("n0", "n1")),
+        ("--node n3", ("n3",)),
+        ("-n n1 -n n2", ("n1", "n2")),
+        ("--nodes-file hosts --nodes n3 --node n4", ("n7", "n8", "n3", "n4")),
+        ("--nodes n1,n2 --node-count 2", ("n1", "n2")),
+        ("--nodes n1 --node-count 2", ("n0", "n1")),
+    ],
+)
+def test_nodes_are_selected_as_in_maelstrom(started, tmp_path, line, names):
+    (tmp_path / "hosts").write_bytes(b"n7\r\nn8\r\n")
+    assert run(["own", "node", "--headless", *line.split()]) == 0
+    assert started[0][0].node_names == names
+
+
+def test_extreme_values_that_maelstrom_accepts_work(started, capsys):
+    line = "node -w txn-list-append --headless --availability 0 --max-writes-per-key 10000000 --strict"
+    assert run(["own", *line.split()]) == 0
+    options = started[0][0].user_nodes
+    assert (options.availability, options.max_writes_per_key, options.is_strict) == (0, 10_000_000, True)
+    assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        *("--topology=line", "--consistency-models=serializable", "--nemesis-interval=2", "--nodes 3 -n 4"),
+        *("--nemesis partition --nemesis-interval 3 -n 1", "--leave-db-running", "--logging-json", "--no-ssh"),
+        *("--strict-host-key-checking", "--username root", "--password root", "--ssh-private-key key"),
+    ],
+)
 def test_unused_option_is_accepted_with_a_warning(started, capsys, option):
-    assert run(["own", "--bin", "node", "-w", "lin-kv", "--headless", option]) == 0
+    assert run(["own", "--bin", "node", "-w", "lin-kv", "--headless", *option.split()]) == 0
     (warning,) = capsys.readouterr().err.splitlines()
     assert "ignoring" in warning
 
@@ -70,12 +102,12 @@ def test_program_path_may_contain_spaces(started, tmp_path, words):
         ("node --nodes a,b", "invalid node ID 'a'"),
         ("node --nodes n1,n1", "listed twice"),
         ("node --nodes 0", "1 to 100"),
-        ("node --nodes 3 -n 4", "only one"),
+        ("node -n 0", "'-n': 0 is not in the range"),
+        ("node --nodes-file missing", "missing"),
         ("node --clients 0", "1 to 1000 clients"),
         ("node --clients many", "--clients"),
         ("node --availability 2", "--availability"),
         ("node --nemesis partitoin", "did you mean"),
-        ("node --nemesis partition -n 1", "at least 2"),
         ("node --nemesis kill --nemesis-interval 1ms", "from 100ms"),
         ("'sh node'", "separately"),
         ("node --latency -1", "--latency"),

@@ -65,7 +65,7 @@ def test_defaults_depend_on_the_kind_of_lab(runs, line, workload, timeout_s):
 @pytest.mark.parametrize(
     ("line", "code", "cause"),
     [
-        ("lab.toml -n 3", 2, "--node-count"),
+        ("lab.toml -n 3", 2, "--node does not apply"),
         ("lab.toml --nodes n1,n2", 2, "--nodes"),
         ("lab.toml --latency 0", 2, "--latency"),
         ("lab.toml --latency-dist constant", 2, "--latency-dist"),

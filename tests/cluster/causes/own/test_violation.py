@@ -90,7 +90,10 @@ def test_forwarded_request_is_followed_to_the_node_that_executed_it():
     def create_forgetful_node():
         node = Node()
         node.store.write = lambda body: None
-        return node.receive
+        # c1 is the client of n0, whose requests are not forwarded.
+        return lambda message: (
+            reply(message, type="error", code=11) if message["src"] == "c1" else node.receive(message)
+        )
 
     claims, _ = verify(run_workload("lin-kv", create_forgetful_node))
     requests = [claim["message"] for claim in of_type(claims, "message_cited") if claim["role"] == "request"]
