@@ -199,7 +199,8 @@ class Clients:
             self._warn(message, "duplicate", f"ignored a duplicate response to {name} request {number}")
 
     def _warn(self, response: Message, code: str, text: str) -> None:
-        self._outbox.report_problem(response.sender, code, f"{response.sender}: {text}", ProblemKind.WARNING)
+        text = f"{response.sender}: {text}" + (f" (m{response.id})" if response.id else "")
+        self._outbox.report_problem(response.sender, code, text, ProblemKind.WARNING)
 
     def _handle_response(self, request: _Request, message: Message) -> None:
         operation = request.operation

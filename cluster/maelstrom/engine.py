@@ -191,7 +191,7 @@ class Engine:
             else:
                 self._clients.receive(message)
         except InvalidMessage as error:
-            self._warn(message.sender, f"to {message.dest}", str(error))
+            self._warn(message.sender, f"to {message.dest}", f"{error} (m{message.id})")
 
     def _serve(self, request: Message) -> None:
         """Pass a request to a built-in service, such as a key-value store, and respond to the request's `src`."""

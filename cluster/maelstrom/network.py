@@ -105,6 +105,10 @@ class Link(Counters):
         self.busy_until_us: Micros = 0
         self.held: deque[Message] = deque()
 
+    def find_first_held(self, message: Message) -> Message | None:
+        """Return the first held message with the same sender and receiver. Clients share a link, but not its holds."""
+        return next((each for each in self.held if (each.sender, each.dest) == (message.sender, message.dest)), None)
+
 
 def sample_latency(distribution: str, mean_us: Micros, rng: Rng) -> Micros:
     if distribution == "uniform":
@@ -340,7 +344,9 @@ class Network:
             self._hold_or_deliver(message, link)
 
     def _hold_or_deliver(self, message: Message, link: Link) -> None:
-        if link.held or (self.should_hold is not None and self.should_hold(message)):
+        if (link.held and link.find_first_held(message)) or (
+            self.should_hold is not None and self.should_hold(message)
+        ):
             self._hold(message, link)
         else:
             self._deliver(message, link)
@@ -402,7 +408,9 @@ class Network:
     def next_in_flight(self, is_eligible: Callable[[Message], bool]) -> Message | None:
         """Return the eligible in-flight message that is due first, skipping links that have a held message."""
         in_order = (entry[2] for entry in sorted(self._in_flight))
-        return next((each for each in in_order if is_eligible(each) and not self._link_of(each).held), None)
+        return next(
+            (each for each in in_order if is_eligible(each) and not self._link_of(each).find_first_held(each)), None
+        )
 
     def withdraw(self, message: Message) -> None:
         """Take a held or in-flight message out of the network, for `deliver_now`, `drop_now` or `reschedule`."""
@@ -411,9 +419,9 @@ class Network:
             self._in_flight.remove((message.due_us, message.id, message))
             heapq.heapify(self._in_flight)
             link.in_flight -= 1
-        elif link.held[0] is message:
-            link.held.popleft()
-            self._unblock(link)
+        elif link.find_first_held(message) is message:
+            link.held.remove(message)
+            self._unblock(link, message)
         else:
             link.held.remove(message)
 
@@ -425,10 +433,10 @@ class Network:
             link.held.clear()
         return messages
 
-    def _unblock(self, link: Link) -> None:
-        """Put the messages that were waiting behind a held one back in flight, ahead of later ones."""
-        while link.held:
-            message = link.held.popleft()
+    def _unblock(self, link: Link, released: Message) -> None:
+        """Put the messages that were waiting behind `released` back in flight, ahead of later ones."""
+        while (message := link.find_first_held(released)) is not None:
+            link.held.remove(message)
             del self.held[message.id]
             self._put_in_flight(message, link)
             if message.is_logged:

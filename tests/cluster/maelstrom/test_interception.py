@@ -150,6 +150,17 @@ def test_rule_names_clients(rule, held):
     assert {(message.sender, message.dest) for message in lab.engine.network.held.values()} == held
 
 
+def test_held_client_does_not_block_the_other_clients_of_its_node():
+    lab = Harness(lambda: Node().receive, nodes=1, clients=3)
+    lab.command("hold * from c1,c2")
+    lab.engine.set_rate(100)
+    lab.run(500 * MS)
+    first, second = lab.engine.network.held.values()
+    assert {line.process for line in lab.history if line.kind == "ok"} == {3}
+    assert lab.command(f"deliver m{first.id}").is_ok
+    assert second.id in lab.engine.network.held
+
+
 def test_only_rules_accept_a_client_as_a_target():
     with pytest.raises(UsageError, match="c2"):
         parse("crash c2", USER_NODE_LAB)
