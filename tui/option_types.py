@@ -9,7 +9,7 @@ Invariants:
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any
 
 import click
@@ -128,6 +128,22 @@ set_option = click.option(
     help=f"Override a gossip or failure detector setting at startup (repeatable). "
     f"Fields: {', '.join(TUNABLE_PARAMETERS)}.",
 )
+
+keep_going_option = click.option(
+    "--keep-going",
+    is_flag=True,
+    help="Continue a simulated run after a violation, so that a script runs to its end. The run still fails.",
+)
+
+
+def list_given_options(ctx: click.Context, allowed: Container[str]) -> list[str]:
+    """Return the options on the command line, such as "--nodes", except those whose parameter name is `allowed`."""
+    return [
+        next(name for name in parameter.opts if name.startswith("--"))
+        for parameter in ctx.command.params
+        if parameter.name not in allowed
+        and ctx.get_parameter_source(parameter.name or "") is click.core.ParameterSource.COMMANDLINE
+    ]
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:

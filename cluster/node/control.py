@@ -29,6 +29,7 @@ from cluster.node.errors import SupervisorUnreachable
 from cluster.telemetry.control import (
     BreakpointReached,
     ControlMessage,
+    FaultApplied,
     Hello,
     MembersChanged,
     NodeEventBatch,
@@ -135,6 +136,10 @@ class ControlLink(asyncio.Protocol):
     def report_breakpoint(self, hit: BreakpointReached) -> None:
         """Report a breakpoint hit immediately, because the other nodes run until the supervisor receives it."""
         self._write(hit)
+
+    def report_fault_applied(self, node: NodeId, target: NodeId) -> None:
+        """Report a fault's effect immediately, so that the supervisor has the report before the fault ends."""
+        self._write(FaultApplied(node, target))
 
     def _next_events(self) -> list[NodeEvent]:
         """Remove and return the queued telemetry for one message: events first, and then the state."""

@@ -157,6 +157,8 @@ class Driver:
             own = self._shim.node_fault
             self._clock.set_fault(own.skew_us, own.drift, lab_us)
             self._storage.set_fault(own.disk, own.disk_delay_us)
+            if own.disk != "ok" and self._storage.oldest_request_age_us(lab_us):
+                self._shim.record_disk_write()  # the fault also applies to a write that is waiting
         self._control.queue_event(FaultPlanApplied(self._replica.node, machine_us, self._shim.version))
         self.wake()
 
@@ -352,6 +354,7 @@ class Driver:
         self._transport.send_peer(effect.to, effect.message, lab_us)
 
     def _persist(self, effect: Persist, lab_us: Micros) -> None:
+        self._shim.record_disk_write()
         self._storage.submit(effect, lab_us)
 
     def _send_gossip(self, effect: SendGossip, lab_us: Micros) -> None:

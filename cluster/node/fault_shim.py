@@ -16,7 +16,8 @@ from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
-from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, decide
+from cluster.faults.effects import DISK
+from cluster.faults.plan import PASS, FaultPlan, LinkFault, NodeFault, decide
 
 DELAYED_MESSAGES_MAX: Final = 8_192
 DELAYED_BYTES_MAX: Final = 32 * 1024 * 1024
@@ -37,6 +38,7 @@ class FaultShim:
         dropped: The number of messages dropped per peer since the process started.
         on_drop: An optional callback for each dropped message.
         on_duplicate: An optional callback for each duplicated message.
+        on_effect: An optional callback for the first effect of each plan on a link or the disk, as (node, target).
         has_outgoing_faults: Whether any outgoing link has a fault. If not, callers may bypass `send`.
     """
 
@@ -47,6 +49,8 @@ class FaultShim:
         self.dropped: dict[NodeId, int] = {}
         self.on_drop: DropCallback | None = None
         self.on_duplicate: DuplicateCallback | None = None
+        self.on_effect: Callable[[NodeId, NodeId], None] | None = None
+        self._reported_effects: set[tuple[NodeId, NodeId]] = set()
         self._rng = rng
         self.has_outgoing_faults = False
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
@@ -61,6 +65,7 @@ class FaultShim:
         if plan.version < self.version:
             return False
         self.version = plan.version
+        self._reported_effects.clear()
         self._outgoing_faults = {link.target: link for link in plan.links if link.source == self.node}
         self.has_outgoing_faults = bool(self._outgoing_faults)
         self._blocked_sources = {
@@ -78,6 +83,8 @@ class FaultShim:
             deliver(to, data)
             return
         delays_us = decide(fault, len(data), self._rng).delays_us
+        if delays_us != PASS.delays_us or fault.bytes_per_s:
+            self._report_effect(self.node, to)
         if not delays_us:
             self._drop(to, data, "cut" if fault.cut else "loss", fault.fault_id)
         elif len(delays_us) > 1 and self.on_duplicate is not None:
@@ -95,8 +102,19 @@ class FaultShim:
         """Return whether messages from `source` are allowed in. If not, record `count` messages as dropped."""
         if source in self._blocked_sources:
             self._count_drop(source, count)
+            self._report_effect(source, self.node)
             return False
         return True
+
+    def record_disk_write(self) -> None:
+        """Report a write to `on_effect` if a disk fault is active."""
+        if self.node_fault.disk != "ok":
+            self._report_effect(self.node, DISK)
+
+    def _report_effect(self, node: NodeId, target: NodeId) -> None:
+        if self.on_effect is not None and (node, target) not in self._reported_effects:
+            self._reported_effects.add((node, target))
+            self.on_effect(node, target)
 
     def report_blocked(self, source: NodeId, messages: Iterable[Any]) -> None:
         """Pass incoming messages that a partition blocked to the drop callback."""

@@ -109,6 +109,7 @@ class Node:
         segments = SegmentedLog(Path(spec.data_dir))
         recovered = segments.recovered
         shim = FaultShim(spec.node, self._rng)
+        shim.on_effect = self._control.report_fault_applied
         replica = self._build_replica(recovered)
         self._driver = driver = Driver(
             replica,

@@ -32,9 +32,10 @@ from cluster.session.recording_format import (
 from cluster.telemetry.chapters import ChapterEventFilter, build_outline
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.event_validation import find_batches_with_wrong_times, validate_batch
-from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.events import Event, LabClosed, LabOpened
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.outline import Outline
+from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
 
@@ -82,6 +83,8 @@ class _Index:
         self.holes = 0  # damaged frames that may have contained client history
         self.newer = Counter[str]()  # skipped items from a newer version, by type name
         self.stop_reason = ""  # why the scan stopped before the end of the file, or ""
+        self.skips = Skips()
+        self.is_closed = False  # whether the recording includes the end of the lab
         self._known = frozenset[NodeId]()
         self._frame_times: list[tuple[Micros, Micros]] = []  # the earliest and latest timestamp of each frame
         self._events = 0
@@ -120,6 +123,9 @@ class _Index:
                 number for number, event in enumerate(batch, self._events) if self._is_chapter_event(event)
             ]
             self._events += len(batch)
+            for event in batch:
+                self.skips.feed(event)
+                self.is_closed |= isinstance(event, LabClosed)
 
     def implausible_frames(self) -> frozenset[int]:
         """Return the offsets of the frames that are dated long before the lab started, or far ahead of all others."""
@@ -147,6 +153,8 @@ class Recording:
         self._histories: list[int] = []  # the offsets of client history frames
         self._turns: list[int] = []  # the offsets of trace report frames
         self._chapter_events: list[int] = []
+        self.is_complete = True  # whether the file is undamaged and includes the end of the lab
+        self._skips = Skips()
         self._cached: tuple[int, tuple[Event, ...]] = (-1, ())
         try:
             self._read_index()
@@ -168,6 +176,8 @@ class Recording:
         self._histories = index.histories
         self._chapter_events = index.chapter_events
         self._turns = index.turns
+        self._skips = index.skips
+        self.is_complete = index.is_closed and not index.damaged
         events = self.event_count if self.frames else 0
         damage_note = (
             f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"
@@ -182,6 +192,13 @@ class Recording:
         if not isinstance(self.event(0), LabOpened):
             details = f" ({damage_note})" if damage_note else ""
             raise UsageError(f"{self.path} cannot be replayed: the lab's start event is missing{details}")
+
+    def list_warnings(self) -> list[RunWarning]:
+        """List what the recorded run did not test, and what is missing from the file."""
+        missing = self.damage_warning
+        if not (missing or self.is_complete):
+            missing = f"{self.path}: the recording ends before the lab stopped ({self.event_count} events readable)"
+        return [*([RunWarning(INCOMPLETE_FILE, missing)] if missing else []), *self._skips.list_warnings()]
 
     def _scan(self, index: _Index) -> frozenset[int]:
         """Scan the file into `index`. Return the offsets of frames with corrupt timestamps, to exclude in a rescan."""

@@ -25,6 +25,7 @@ from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
+from cluster.telemetry.skips import Skips
 
 RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
 _STEPS_PER_SEARCH_CHECK = 1_000  # steps to simulate at a time while searching, for example for a message
@@ -74,12 +75,18 @@ class Branch:
 
     @property
     def violation(self) -> Violation | None:
-        """The invariant violation, or None if none has been found yet. A violation always ends the run."""
+        """The first violation, or None if none has been found yet. It ends the run, unless `Setup.keep_going`."""
         return self._stepped_run.violation
 
     @property
     def violation_step(self) -> int:
-        return self.steps_available
+        violations = self._stepped_run.violations
+        return violations[0][0] if violations and self.setup.keep_going else self.steps_available
+
+    @property
+    def skips(self) -> Skips:
+        """The skips in the steps simulated so far."""
+        return self._stepped_run.world.checker.skips
 
     @property
     def branch_command(self) -> str:

@@ -52,6 +52,11 @@ class Debugger(ReadOnlyDebugger[Branch]):
     def branches(self) -> Mapping[str, Branch]:
         return self._branches
 
+    def run_final_checks(self) -> None:
+        """Run a script to its end, so that a missed expectation is reported even if no command reached it."""
+        if self.run.setup.script:
+            self.run.finish()
+
     def _show_listing(self, nodes: Sequence[NodeId], part: str) -> CommandResult:
         """Describe one part of each node's state, such as "log" or "store".
 

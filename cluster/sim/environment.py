@@ -70,7 +70,12 @@ def sample_environment(setup: Setup) -> SimEnvironment:
 def _are_clocks_unfaulted(setup: Setup) -> bool:
     """Return whether the run has none of the `CLOCK_FAULTS`."""
     sampled = _sample_fault_kinds(setup) if setup.schedule is None else setup.schedule
-    return not any(clock in line for line in (*sampled, *setup.script) for clock in CLOCK_FAULTS)
+    return not any(map(mentions_clock_fault, (*sampled, *setup.script)))
+
+
+def mentions_clock_fault(line: str) -> bool:
+    """Return whether a line turns off lease reads. Saved runs depend on this test of the text, inexact as it is."""
+    return any(clock in line for clock in CLOCK_FAULTS)
 
 
 def _sample_fault_kinds(setup: Setup) -> tuple[str, ...]:

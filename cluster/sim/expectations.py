@@ -112,4 +112,4 @@ class OpenExpectations:
     def _raise_first_miss(self, violation: Violation) -> None:
         if not self.has_raised_miss:
             self.has_raised_miss = True
-            raise ViolationFound(violation)
+            raise ViolationFound(violation, can_continue=True)

@@ -11,8 +11,10 @@ from typing import TYPE_CHECKING
 from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.core.types import Micros, NodeId
+from cluster.faults.effects import DISK
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
+from cluster.sim.commands import SCHEDULE_ISSUER
 from cluster.telemetry.events import ENDED_BY_CRASH, FaultBegan, FaultEnded, FaultPlanChanged
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
@@ -37,7 +39,11 @@ class FaultInjector:
         world.trace_hasher.add((world.now, command.verb))
         fault = self._faults.add(command, roster, "", issuer, world.now)
         self._count_fault(command)
-        world.checker.check_event(world.record_event(_build_fault_began(fault)))
+        began = _build_fault_began(fault)
+        if issuer != SCHEDULE_ISSUER:  # random faults often have no effect, and the user did not choose them
+            world.fault_effects.watch(fault)
+            world.checker.skips.feed(began)
+        world.checker.check_event(world.record_event(began))
         if isinstance(command, model.Crash):
             self._end_pauses_of(command.targets)
         world.call_later(fault.until_us - world.now, self._expire, fault.id)
@@ -69,7 +75,8 @@ class FaultInjector:
     def end(self, fault_id: int, reason: str) -> None:
         """End an active fault. `reason` is reported in its `FaultEnded` event."""
         fault = self._faults.end(fault_id)
-        self._report_end(fault_id, reason, fault.lasting_damage)
+        no_effect = self._world.fault_effects.end(fault, self._world.now)
+        self._report_end(fault_id, reason, fault.lasting_damage, no_effect)
         self._apply_change(fault)
 
     def restart(self, nodes: tuple[NodeId, ...]) -> None:
@@ -110,9 +117,11 @@ class FaultInjector:
         for fault in narrowed:
             world.checker.notify_listener(world.record_event(_build_fault_began(fault, world.now)))
 
-    def _report_end(self, fault_id: int, reason: str, lasting_damage: str) -> None:
+    def _report_end(self, fault_id: int, reason: str, lasting_damage: str, no_effect: str = "") -> None:
         world = self._world
-        world.checker.notify_listener(world.record_event(FaultEnded(world.now, fault_id, reason, lasting_damage)))
+        ended = FaultEnded(world.now, fault_id, reason, lasting_damage, no_effect)
+        world.checker.skips.feed(ended)
+        world.checker.notify_listener(world.record_event(ended))
 
     def _count_fault(self, command: model.Fault) -> None:
         counters = self._world.checker.counters
@@ -135,6 +144,16 @@ class FaultInjector:
         if changed.plan.links or changed.plan.nodes:
             self._apply_link_clock_and_disk_faults()
         self._apply_crashes_and_pauses()
+        if self._world.fault_effects.waiting:
+            self._record_effects_on_hosts()
+
+    def _record_effects_on_hosts(self) -> None:
+        world = self._world
+        for host in world.hosts.values():
+            if host.replica is not None and not host.paused:
+                world.fault_effects.record_running(host.node, world.now)
+            if not host.disk.idle:
+                world.fault_effects.record(host.node, DISK, world.now)
 
     def _apply_link_clock_and_disk_faults(self) -> None:
         world = self._world

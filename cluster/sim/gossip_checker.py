@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING
 from cluster.check.invariants import GOSSIP_MONITORS, Monitors
 from cluster.check.invariants.gossip_convergence import GossipConvergence
 from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sample
-from cluster.check.violation import Violation
 from cluster.core.types import Micros
-from cluster.sim.run_checker import ViolationFound
 from cluster.telemetry.events import Event, PeerStatus
 
 if TYPE_CHECKING:
@@ -22,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class GossipChecker:
-    """Feeds the gossip monitors. Any method that detects a violation raises `ViolationFound`."""
+    """Feeds the gossip monitors. Any method that detects a violation reports it to the `RunChecker`."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -49,9 +47,9 @@ class GossipChecker:
         if not violations:
             return
         if self._world.is_in_step:
-            _raise_violation(violations[0])
+            self._world.checker.report_violation(violations[0])
         else:
-            self._world.call_later(0, _raise_violation, violations[0])
+            self._world.call_later(0, self._world.checker.report_violation, violations[0])
 
     def check_host(self, host: Host) -> None:
         """Check the state of a running node."""
@@ -94,7 +92,3 @@ class GossipChecker:
         return build_gossip_sample(
             host.node, self._world.now, host.epoch, gossip.rounds, replica.gossip_status(), beliefs
         )
-
-
-def _raise_violation(violation: Violation) -> None:
-    raise ViolationFound(violation)

@@ -34,6 +34,7 @@ from cluster.core.errors import FaultlineError, InvariantViolation
 from cluster.core.raft.ready import Persist, Persisted, ProcessResumed, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.faults.effects import DISK
 from cluster.faults.plan import NodeFault
 from cluster.sim.disk import Disk
 from cluster.sim.environment import SimEnvironment
@@ -288,6 +289,8 @@ class Host:
         self._world.checker.check_node_event(self, report.event)
 
     def _persist(self, persist: Persist) -> None:
+        if self._fault.disk != "ok":
+            self._world.fault_effects.record(self.node, DISK, self._world.now)
         self.disk.submit(persist)
 
     def _send_gossip(self, effect: SendGossip) -> None:

@@ -17,7 +17,7 @@ from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.types import SECOND, Micros
-from cluster.faults.plan import LinkFault, decide
+from cluster.faults.plan import PASS, LinkFault, decide
 from cluster.net.wire import PEER
 from cluster.sim.environment import SimEnvironment
 
@@ -73,6 +73,7 @@ class Link:
         world = self._world
         if self.fault is not None:
             if self.cut:
+                self._record_effect()
                 self._lose_before_sending(message, "cut")
             else:
                 self._send_faulty(message, deliver, self._in_order)
@@ -105,6 +106,8 @@ class Link:
         assert fault is not None
         size_bytes = len(PEER.encode(message)) if fault.bytes_per_s else 0
         delays_us = decide(fault, size_bytes, self._rng).delays_us
+        if world.fault_effects.waiting and (delays_us != PASS.delays_us or fault.bytes_per_s):
+            self._record_effect()
         if not delays_us:
             self._lose_before_sending(message, "cut" if fault.cut else "loss")
         for delay_us in delays_us:
@@ -119,6 +122,11 @@ class Link:
             heappush(world.callback_queue, (at_us, world.last_callback_id, deliver, message))
             if world.turn_recorder is not None:
                 world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
+
+    def _record_effect(self) -> None:
+        world = self._world
+        if world.fault_effects.waiting:
+            world.fault_effects.record(self.source.node, self.target.node, world.now)
 
     def _lose_before_sending(self, message: Any, reason: str) -> None:
         """Drop a message at the sender. `reason` is a value of `LostMessage.cause`."""
@@ -174,5 +182,7 @@ class Link:
         """Count and trace the loss of the message that arrives in the current step."""
         world = self._world
         world.checker.dropped += 1
+        if self.cut:
+            self._record_effect()
         if world.turn_recorder is not None:
             world.turn_recorder.record_loss_on_arrival(self, dropped_by_user=dropped_by_user)

@@ -30,7 +30,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 3: debugger actions (`Setup.overrides`), and runs without a violation.
 # 4: `simulator_revision`, `Setup.script_revision` and `recording`.
 # 5: the gossip rate, tuning and workload.
-VERSION: Final = 5
+# 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
+VERSION: Final = 6
+_VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
 # of an existing seed. The saved repros in the tests detect such a change.
 # Revision 2 affects only runs with more than 64 clients: their final check now reads back the keys of every client.
@@ -82,7 +84,7 @@ def build_repro(outcome: Outcome) -> Repro:
     violation = outcome.violation or _NO_VIOLATION
     setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, fault_kinds=())
     return Repro(
-        format=f"faultline repro {VERSION}",
+        format=f"faultline repro {VERSION if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING}",
         simulator_revision=SIMULATOR_REVISION,
         monitor=violation.check_name,
         evidence=violation.evidence,

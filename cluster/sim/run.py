@@ -17,7 +17,9 @@ from cluster.sim.counters import RunCounters
 from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.skips import Skips
 
 _STEPS_BETWEEN_CHECKS = 20
 
@@ -55,8 +57,9 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     unchecked_reason: str = ""
     rejected_lines: tuple[str, ...] = ()  # the script commands that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
-    later_violation: Violation | None = None  # set only by `run_whole_script`
+    later_violation: Violation | None = None  # set only by `run_whole_script`, or with `Setup.keep_going`
     gossip_cases: dict[str, int] = {}
+    skips: Skips = msgspec.field(default_factory=Skips)
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
@@ -70,15 +73,15 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
 def run_whole_script(setup: Setup) -> Outcome:
     """Run one seed like `run`, but finish the script even if one of its `expect` assertions fails.
 
-    The rest of the script affects only `lines`, `rejected_lines` and `later_violation`, which holds any safety
-    violation found after the failed assertion. All other fields are the same as from `run`.
+    The rest of the script affects only `lines`, `rejected_lines`, `skips` and `later_violation`, which holds any
+    safety violation found after the failed assertion. All other fields are the same as from `run`.
     """
     simulation = SteppedRun(setup)
     while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     outcome = build_outcome(simulation)
     script = simulation.world.script_run
-    if script is None or not script.expectations.has_raised_miss:
+    if script is None or setup.keep_going or not script.expectations.has_raised_miss:
         return outcome
     outcome = msgspec.structs.replace(outcome, exercised=copy(outcome.exercised))
     later_violation = None
@@ -102,6 +105,7 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
     violation = simulation.violation
     counters = world.checker.counters
     counters.torn_writes = sum(host.disk.crashes_during_write for host in world.hosts.values())
+    later = (found for _, found in simulation.violations[1:] if found.check_name != EXPECTATIONS)
     return Outcome(
         setup=world.setup,
         steps=world.steps,
@@ -114,9 +118,11 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         trace_hash=world.trace_hasher.digest(),
         schedule=world.schedule_run.applied_lines() if violation is not None else (),
         violation=violation,
-        at_step=world.steps if violation is not None else 0,
+        at_step=simulation.violations[0][0] if violation is not None else 0,
         unchecked_reason=world.checker.unchecked_reason,
         rejected_lines=world.script_run.rejected_lines if world.script_run is not None else (),
         lines=tuple(world.script_run.results.snapshot()) if world.script_run is not None else (),
         gossip_cases=world.gossip_checker.exercised(),
+        later_violation=next(later, None),
+        skips=world.checker.skips,
     )

@@ -43,6 +43,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
+from cluster.telemetry.skips import Skips
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -75,15 +76,19 @@ RunListener = Callable[[Event | HistoryLine], None]
 
 
 class ViolationFound(Exception):
-    """Ends the run when an invariant is violated. Behaviour after the first violation would prove nothing more."""
+    """Ends the run when an invariant is violated.
 
-    def __init__(self, violation: Violation) -> None:
+    `can_continue` means that the exception interrupted no other work, so that a run with `Setup.keep_going` continues.
+    """
+
+    def __init__(self, violation: Violation, can_continue: bool = False) -> None:
         super().__init__(violation.evidence)
         self.violation = violation
+        self.can_continue = can_continue
 
 
 class RunChecker:
-    """Runs the checks of one simulation. Any method that detects a violation raises `ViolationFound`."""
+    """Runs the checks of one simulation. Any method that detects a violation passes it to `report_violation`."""
 
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
         self._world = world
@@ -93,10 +98,20 @@ class RunChecker:
         self._checker = LiveChecker()
         self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
         self.counters = RunCounters()
+        self.skips = Skips()
         self.dropped = 0
         self.is_state_check_due = False  # the node that is handling an input has changed its role or vote
         self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
         self._last_forgotten_generation = -1
+        self._deferred: dict[str, Violation] = {}  # with `Setup.keep_going`, the first violation of each check
+
+    def report_violation(self, violation: Violation) -> None:
+        """Raise `ViolationFound`. With `Setup.keep_going`, raise it in a step of its own, and once per check."""
+        if not self._world.setup.keep_going:
+            raise ViolationFound(violation)
+        if violation.check_name not in self._deferred:
+            self._deferred[violation.check_name] = violation
+            self._world.call_later(0, _raise_deferred, violation)
 
     # ---- node events --------------------------------------------------------------------------------------------
 
@@ -115,7 +130,7 @@ class RunChecker:
             self._run_listener(event)
         violations = self._feed(event)
         if violations:
-            raise ViolationFound(violations[0])
+            self.report_violation(violations[0])
         if type(event) in _GOSSIP_MONITOR_EVENTS:
             self._world.gossip_checker.check_event(cast("Event", event))
 
@@ -228,6 +243,8 @@ class RunChecker:
     def check_history_line(self, line: HistoryLine) -> None:
         """Count and check the invocation or completion of one client operation. Calls must be in time order."""
         kind = line.kind
+        if not self.skips.has_succeeded.get(line.f):
+            self.skips.has_succeeded[line.f] = kind == "ok"
         if kind == "ok":
             if line.f == "read":
                 self.counters.reads += 1
@@ -244,7 +261,7 @@ class RunChecker:
         for check in self._history_checks:
             violation = check(line)
             if violation is not None:
-                raise ViolationFound(violation)
+                self.report_violation(violation)
 
     def _add_hot_key(self, key: str) -> None:
         """Track a new hot key. Keys beyond `HOT_KEYS_KEPT` get a final check and are dropped, oldest first."""
@@ -258,11 +275,12 @@ class RunChecker:
             del self._recent_hot_keys[oldest]
             self._last_forgotten_generation = generation_of_key(oldest)
             if (violation := self._checker.finish_key(oldest)) is not None:
-                raise ViolationFound(violation)
+                self.report_violation(violation)
 
     def finish(self) -> None:
         """Run the final linearizability check at the end of the history."""
-        for violation in self._checker.finish():
+        # A deferred violation is raised again, because the run may have ended before its step.
+        for violation in (*self._checker.finish(), *self._deferred.values()):
             raise ViolationFound(violation)
 
     @property
@@ -274,3 +292,7 @@ class RunChecker:
     def recent_keys(self) -> tuple[str, ...]:
         """The newest keys that clients used."""
         return tuple(self._recent_hot_keys)[-6:]
+
+
+def _raise_deferred(violation: Violation) -> None:
+    raise ViolationFound(violation, can_continue=True)

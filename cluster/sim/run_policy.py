@@ -1,18 +1,21 @@
-"""Builds the protocol settings (`Policy`) with which the nodes of a simulated run start."""
+"""Builds the protocol settings (`Policy`) with which the nodes of a simulated run start.
+
+Some options and script lines change more than they name. `describe_implied_settings` lists those changes for the user.
+"""
 
 from __future__ import annotations
 
 import msgspec
 
-from cluster.commands import model
-from cluster.commands.script import parse_script
+from cluster.commands import display_command, model
+from cluster.commands.script import parse_script, parse_script_lines
 from cluster.commands.settings import with_bugs
 from cluster.commands.tuning import with_tuning
 from cluster.core.gossip.deltas import DELTA_HEAD_BYTES_MAX
 from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.environment import SimEnvironment
+from cluster.sim.environment import SimEnvironment, mentions_clock_fault
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import Setup, runs_gossip_checks
 from cluster.telemetry.script.schedule import executed_command
@@ -70,3 +73,36 @@ def uses_live_gossip_rate(setup: Setup) -> bool:
 def _has_gossip_command(script: tuple[str, ...]) -> bool:
     commands = (executed_command(command) for _, command in parse_script("\n".join(script)))
     return any(isinstance(command, model.Rumour | model.Tune) for command in commands)
+
+
+def describe_implied_settings(setup: Setup) -> list[str]:
+    """Describe each setting that the script or an option changes as a side effect, and name the cause."""
+    script = parse_script_lines("\n".join(setup.script)) if setup.script else []
+    quoted = {text: f"'{display_command(line.text)}'" for text, line in zip(setup.script, script, strict=True)}
+    notes = _describe_gossip_rate(setup, quoted)
+    if cause := next(filter(mentions_clock_fault, setup.script), ""):
+        notes.append(f"{quoted[cause]} turns off lease reads for the whole run, because they need correct clocks")
+    for line in script:
+        command = executed_command(line.command)
+        if isinstance(command, model.Expect) and command.condition == "writes":
+            return [*notes, f"'{line.text}' adds a client that writes every 50 ms for the whole run"]
+    return notes
+
+
+def _describe_gossip_rate(setup: Setup, quoted_lines: dict[str, str]) -> list[str]:
+    if setup.gossip_checks:
+        return []  # `--gossip` asks for the live rate
+    if runs_gossip_checks(setup):
+        return ["the injected bug turns on --gossip: the live gossip rate, the key workload and longer crashes"]
+    effect = "makes gossip and failure detection ten times as fast as by default (the live rate) for the whole run"
+    if setup.tuning:
+        return [] if "interval" in dict(setup.tuning) else [f"--set {effect}"]
+    for text, quoted in quoted_lines.items():
+        if uses_live_gossip_rate(msgspec.structs.replace(setup, script=(text,), schedule=None)):
+            return [f"{quoted} {effect}"]
+    if not setup.script or uses_live_gossip_rate(setup):
+        return []
+    return [
+        "gossip runs at a tenth of the live rate, so suspecting a node takes about 4 s; "
+        "for the live rate, add --set interval=100ms"
+    ]

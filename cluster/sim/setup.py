@@ -75,6 +75,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         tuning: Initial gossip and failure detector settings, from `--set`.
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
             agree on those keys at the end.
+        keep_going: Continue after a violation or a missed expectation, unless a node cannot continue.
     """
 
     seed: int
@@ -93,6 +94,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     tuning: tuple[TuningChange, ...] = ()
     gossip_checks: bool = False
     gossip_revision: int = GOSSIP_REVISION
+    keep_going: bool = False
 
     @property
     def members(self) -> tuple[NodeId, ...]:

@@ -17,6 +17,7 @@ import gc
 from collections import deque
 from collections.abc import Iterator
 
+from cluster.check.invariants.gossip_convergence import GossipConvergence
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
@@ -39,18 +40,26 @@ class SteppedRun:
     """A run that starts at step 0. Call `advance` until it is `is_finished`, then read `violation`.
 
     `run_listener` receives the events that a live lab would emit. `turn_recorder` traces every node input.
+
+    Attributes:
+        violations: The first violation of each check, with its step. Only `Setup.keep_going` allows more than one.
     """
 
     def __init__(
         self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None
     ) -> None:
         self.world = World(setup, run_listener, turn_recorder)
-        self.violation: Violation | None = None
+        self.violations: list[tuple[int, Violation]] = []
         self.is_finished = False
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
         self._overrides = deque(sorted(map(parse_override, setup.overrides), key=lambda override: override.before))
         self._advance(0)
+
+    @property
+    def violation(self) -> Violation | None:
+        """The first violation."""
+        return self.violations[0][1] if self.violations else None
 
     def advance(self, steps: int) -> None:
         """Run `steps` steps, or fewer if the run ends first."""
@@ -80,22 +89,37 @@ class SteppedRun:
                             )
                         return
                 chunk = min(steps, self._steps_to_next_phase, self._apply_overrides())
-                self._run_steps(chunk)
+                steps_before = world.steps
+                try:
+                    self._run_steps(chunk)
+                except ViolationFound as found:
+                    if not (found.can_continue and world.setup.keep_going):
+                        raise
+                    self._record_violation(found.violation)
+                    chunk = world.steps - steps_before
                 self._steps_to_next_phase -= chunk
                 steps -= chunk
         except ViolationFound as found:
-            self.violation = found.violation
-            violation_event = CheckStatusChanged(
-                world.now, found.violation.check_name, "violated", found.violation.evidence, 1, found.violation.detail
-            )
-            world.checker.notify_listener(violation_event)
+            self._record_violation(found.violation)
             if world.turn_recorder is not None:
-                world.turn_recorder.record_external_event(violation_event)
                 world.turn_recorder.end_run()
             self._end_run()
         finally:
             if world.turn_recorder is not None:
                 world.turn_recorder.flush()
+
+    def _has_violated(self, check_name: str) -> bool:
+        return any(violation.check_name == check_name for _, violation in self.violations)
+
+    def _record_violation(self, violation: Violation) -> None:
+        world = self.world
+        if self._has_violated(violation.check_name):
+            return
+        self.violations.append((world.steps, violation))
+        event = CheckStatusChanged(world.now, violation.check_name, "violated", violation.evidence, 1, violation.detail)
+        world.checker.notify_listener(event)
+        if world.turn_recorder is not None:
+            world.turn_recorder.record_external_event(event)
 
     def _apply_overrides(self) -> int:
         """Apply the debugger overrides that are due, and return the number of steps until the next.
@@ -148,7 +172,8 @@ class SteppedRun:
         if not auditor.finished:
             evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
             raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))
-        while not world.gossip_checker.is_converged:  # the checker raises a violation if a node stops making progress
+        # The checker reports a violation if a node stops making progress.
+        while not (world.gossip_checker.is_converged or self._has_violated(GossipConvergence.name)):
             yield _STEPS_BETWEEN_CHECKS
         world.checker.finish()
         # Raised last, so that a run that also fails another check keeps the violation that its repro names.

@@ -17,6 +17,7 @@ from cluster.commands.roster import Roster
 from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
+from cluster.faults.effects import FaultEffects
 from cluster.faults.fault_table import FaultTable
 from cluster.sim.clients import Client
 from cluster.sim.environment import SimEnvironment, sample_environment
@@ -88,6 +89,7 @@ class World:
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
         self.active_faults = FaultTable()
+        self.fault_effects = FaultEffects(self.active_faults)
         self.fault_injector = FaultInjector(self)
         self.schedule_run = ScheduleRun(self, environment)
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}

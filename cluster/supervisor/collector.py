@@ -23,7 +23,7 @@ from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes, NodeConnection
-from cluster.telemetry.control import BreakpointReached, Hello, NodeEventBatch, TraceBatch
+from cluster.telemetry.control import BreakpointReached, FaultApplied, Hello, NodeEventBatch, TraceBatch
 from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, validate_batch
 from cluster.telemetry.events import NodeReady, NodeWarning
 
@@ -56,6 +56,7 @@ class Collector:
         greet_attached_client: Returns the handler for an attaching client, or raises `ProtocolError`.
         on_trace_batch: Called with each trace batch from a node.
         on_breakpoint_hit: Called when a node stops at a breakpoint, unless the breakpoints have since been replaced.
+        on_fault_applied: Called when a node reports the effect of a fault.
     """
 
     def __init__(
@@ -67,6 +68,7 @@ class Collector:
         greet_attached_client: Callable[[ControlConnection, Hello], ConnectionHandler],
         on_trace_batch: Callable[[TraceBatch], None] = lambda batch: None,
         on_breakpoint_hit: Callable[[BreakpointReached], None] = lambda hit: None,
+        on_fault_applied: Callable[[FaultApplied], None] = lambda applied: None,
     ) -> None:
         self._registry = registry
         self._event_hub = event_hub
@@ -75,6 +77,7 @@ class Collector:
         self._greet_attached_client = greet_attached_client
         self._on_trace_batch = on_trace_batch
         self._on_breakpoint_hit = on_breakpoint_hit
+        self._on_fault_applied = on_fault_applied
         self._server: asyncio.Server | None = None
         self._path = ""
         self._connections: set[ControlConnection] = set()
@@ -154,6 +157,9 @@ class Collector:
     def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None:
         if self._nodes.hold_at_breakpoint(node, hit):
             self._on_breakpoint_hit(hit)
+
+    def handle_fault_applied(self, applied: FaultApplied) -> None:
+        self._on_fault_applied(applied)
 
     def handle_disconnect(self, node: NodeConnection) -> None:
         self._nodes.remove(node)

@@ -14,17 +14,24 @@ from collections.abc import Callable
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.faults.effects import FaultEffects
 from cluster.faults.fault_table import ActiveFault, FaultTable
 from cluster.faults.plan import partition_sides
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.launcher import ProcessLauncher
 from cluster.supervisor.nodes import ConnectedNodes
+from cluster.telemetry.control import FaultApplied
 from cluster.telemetry.events import FaultBegan, FaultEnded, FaultPlanChanged
 
 
 class FaultInjector:
-    """Makes the lab match its active faults. `on_healed` is called when `end_and_reconcile` ends the last fault."""
+    """Makes the lab match its active faults.
+
+    Args:
+        on_healed: Called when `end_and_reconcile` ends the last fault.
+        watches_effects: Whether the nodes report the effects of faults, so that a fault without a report had none.
+    """
 
     def __init__(
         self,
@@ -34,6 +41,8 @@ class FaultInjector:
         members: ProcessLauncher,
         nodes: ConnectedNodes,
         on_healed: Callable[[], None],
+        *,
+        watches_effects: bool = False,
     ) -> None:
         self._fault_table = fault_table
         self._event_hub = event_hub
@@ -41,14 +50,21 @@ class FaultInjector:
         self._members = members
         self._nodes = nodes
         self._on_healed = on_healed
+        self._watches_effects = watches_effects
+        self._effects = FaultEffects(fault_table)
         self._expiry_timer: asyncio.TimerHandle | None = None
         self._plan_version = 0
         self._crashed: set[NodeId] = set()  # restarted once no crash fault covers them
 
     def begin(self, fault: ActiveFault) -> None:
         """Report and apply a fault that was just added."""
+        if self._watches_effects:
+            self._effects.watch(fault)
         self.announce(fault)
         self.reconcile()
+
+    def record_effect(self, applied: FaultApplied) -> None:
+        self._effects.record(applied.node, applied.target, now_us())
 
     def announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:
         """Emit `FaultBegan` for a fault. Call this again whenever the fault's deadline or targets change.
@@ -73,7 +89,8 @@ class FaultInjector:
         """Remove a fault if it is still active, and report its end. The caller reconciles."""
         if fault in self._fault_table.active():
             self._fault_table.end(fault.id)
-        self._event_hub.emit(FaultEnded(now_us(), fault.id, reason, fault.lasting_damage))
+        now = now_us()
+        self._event_hub.emit(FaultEnded(now, fault.id, reason, fault.lasting_damage, self._effects.end(fault, now)))
 
     def end_and_reconcile(self, faults: tuple[ActiveFault, ...], reason: str) -> None:
         """End the faults and apply the result. If no fault remains, call `on_healed`."""
@@ -106,6 +123,7 @@ class FaultInjector:
         `reason` is reported as the reason for the resulting process changes.
         """
         fault_table = self._fault_table
+        has_restarted = False
         for node in self._members.nodes:
             if fault_table.is_crashed(node):
                 self._crash(node)
@@ -113,6 +131,9 @@ class FaultInjector:
             if not self._fleet.should_run(node) and node in self._crashed:
                 self._crashed.discard(node)
                 self._members.start_node(node, f"restarted: {reason}" if reason else "restarted")
+                has_restarted = True
+            if not fault_table.is_paused(node):
+                self._effects.record_running(node, now_us())
             self._fleet.set_paused(
                 node, fault_table.frozen or fault_table.is_paused(node), reason or self._pause_reason(node)
             )
@@ -120,6 +141,9 @@ class FaultInjector:
             self._fleet.set_paused(client, fault_table.frozen, "freeze")
         if fault_table.plan().version != self._plan_version:
             self.publish_plan()
+        elif has_restarted and self._effects.waiting:
+            # Effects on messages to a node that was down did not count. This makes the senders report them again.
+            self._nodes.set_plan(fault_table.plan())
         self.schedule_expiry()
 
     def _crash(self, node: NodeId) -> None:

@@ -81,7 +81,13 @@ class Lab:
         self.tuner = Tuner(self.launcher, self.nodes, event_hub)
         self.workload = self.workload_type(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
         self.injector = FaultInjector(
-            self.fault_table, event_hub, self.fleet, self.launcher, self.nodes, self.workload.verify_acked_writes
+            self.fault_table,
+            event_hub,
+            self.fleet,
+            self.launcher,
+            self.nodes,
+            self.workload.verify_acked_writes,
+            watches_effects=spec.user_nodes is None,
         )
         self.time = TimeControl(self.clock, self.fault_table, event_hub, self.injector, self.nodes, self.clients)
 

@@ -25,6 +25,7 @@ from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
     BreakpointReached,
     ControlMessage,
+    FaultApplied,
     MembersChanged,
     NodeEventBatch,
     NodeRequest,
@@ -47,6 +48,8 @@ class NodeListener(Protocol):
     def handle_trace_batch(self, batch: TraceBatch) -> None: ...
 
     def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None: ...
+
+    def handle_fault_applied(self, applied: FaultApplied) -> None: ...
 
     def handle_disconnect(self, node: NodeConnection) -> None: ...
 
@@ -96,6 +99,8 @@ class NodeConnection:
                 self._listener.handle_batch(self, message)
             case TraceBatch(node=self.node):
                 self._listener.handle_trace_batch(message)
+            case FaultApplied():
+                self._listener.handle_fault_applied(message)
             case NodeResponse(request=number):
                 response = self._pending.get(number)
                 if response is not None and not response.done():

@@ -30,6 +30,7 @@ class OperationStats:
         self.gaps = GapMeter()
         self.target_rate = 0
         self.write_listeners: list[Callable[[Micros], None]] = []
+        self._has_succeeded: dict[str, bool] = {}  # by operation type
         self._earlier_unavailable_us = 0  # before the last `reset_gap_meter`
         self._earlier_longest_gap_us = 0
 
@@ -38,6 +39,8 @@ class OperationStats:
         # A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self.counts[kind] = self.counts.get(kind, 0) + 1
+        if not self._has_succeeded.get(line.f):
+            self._has_succeeded[line.f] = line.kind == "ok"
 
     def notify_write_acked(self, at_us: Micros) -> None:
         for listener in self.write_listeners:
@@ -64,6 +67,7 @@ class OperationStats:
             rate=self.target_rate,
             unavailable_us=self._unavailable_us(),
             longest_gap_us=self._longest_gap_us(),
+            unsuccessful_types=tuple(name for name, has_succeeded in self._has_succeeded.items() if not has_succeeded),
         )
 
     def _unavailable_us(self) -> Micros:

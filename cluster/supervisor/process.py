@@ -225,6 +225,7 @@ async def _serve(
         attach_server.greet,
         relay.forward_trace_batch,
         relay.forward_breakpoint_hit,
+        lab.injector.record_effect,
     )
     event_hub.listen(output_files.write_event)
     event_hub.listen(lab.checkers.handle_event)

@@ -20,6 +20,7 @@ def build_template(
     tuning: tuple[TuningChange, ...],
     gossip_checks: bool,
     has_script: bool,
+    keep_going: bool = False,
 ) -> Setup:
     """Return the setup without its seed and script. Raise `UsageError` if an option is invalid.
 
@@ -34,6 +35,7 @@ def build_template(
         calm: Use a fast, uniform network and fast disks instead of random ones.
         tuning: The initial gossip and failure detector settings.
         gossip_checks: Make the nodes set and delete gossip keys, and check that their gossip state converges.
+        keep_going: Continue each run after a violation.
     """
     default_faults = "none" if has_script else "all"
     default_steps = 1 if has_script else STEPS_DEFAULT
@@ -46,6 +48,7 @@ def build_template(
         uniform_environment=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,
+        keep_going=keep_going,
     )
     check_setup(template)
     return template

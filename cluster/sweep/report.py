@@ -6,7 +6,7 @@ import msgspec
 
 from cluster.core.types import SECOND
 from cluster.sim.environment import sample_environment
-from cluster.sim.run_policy import build_policy
+from cluster.sim.run_policy import build_policy, describe_implied_settings
 from cluster.sim.setup import Setup
 from cluster.sweep.totals import Failure, SweepTotals
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
@@ -40,6 +40,8 @@ def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, objec
         "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
         "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.script_results],
+        "notes": describe_implied_settings(totals.template),
+        "warnings": msgspec.to_builtins(totals.list_warnings()),
         "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
         "truncated": {name: count for name, count in omitted.items() if count > 0},
         "trace_hash": totals.trace_hash,

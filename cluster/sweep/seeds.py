@@ -53,7 +53,7 @@ def sweep(
     also set `error_message`, but raise the error again if no seed has finished.
     """
     began_s = time.monotonic()
-    totals = SweepTotals()
+    totals = SweepTotals(template=template)
     hashes = hashlib.blake2b(digest_size=16)
     failing = list[Outcome]()
     totals.script_results = [LineResult(line) for line in script]

@@ -14,8 +14,22 @@ import msgspec
 from cluster.core.types import Micros
 from cluster.sim.counters import RunCounters
 from cluster.sim.run import Outcome
+from cluster.sim.setup import FAULTS, Setup, display_fault_kind
+from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.skips import RunWarning, Skips
+
+# The field of `RunCounters` that counts each kind of random fault. No field counts only membership changes.
+_FAULT_COUNTERS = {
+    "crash": "crashes",
+    "cut": "cuts",
+    "pause": "pauses",
+    "disk": "disk_faults",
+    "transfer": "transfers",
+    **dict.fromkeys(("slow", "loss", "dup", "reorder", "throttle"), "link_faults"),
+    **dict.fromkeys(("skew", "drift"), "clock_faults"),
+}
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -45,6 +59,8 @@ class SweepTotals(msgspec.Struct):
     rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     script_results: list[LineResult] = []  # one for each script line, merged over all seeds
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
+    skips: Skips = msgspec.field(default_factory=Skips)
+    template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
 
     @property
     def status(self) -> str:
@@ -73,6 +89,23 @@ class SweepTotals(msgspec.Struct):
         counters = self.counters
         return not (counters.leader_changes and (counters.acked or (self.script_results and counters.reads)))
 
+    def list_warnings(self) -> list[RunWarning]:
+        """List what the user asked for and the sweep did not test. Warnings do not change the verdict."""
+        warnings = self.skips.list_warnings()
+        kinds = self.template.fault_kinds
+        missing = [
+            kind for kind in kinds if kind in _FAULT_COUNTERS and not getattr(self.counters, _FAULT_COUNTERS[kind])
+        ]
+        # Each seed picks only some of the allowed kinds, so a short sweep with all kinds is expected to miss several.
+        if missing and (len(kinds) < len(FAULTS) or not self.counters.faults):
+            names = ", ".join(map(display_fault_kind, missing))
+            warnings.append(RunWarning("fault_not_injected", f"no random fault of these kinds was injected: {names}"))
+        outcomes = {outcome for line in self.script_results for outcome in line.outcome_counts}
+        if self.violating_seeds and outcomes & {CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE}:
+            advice = "" if self.template.keep_going else "; to run the script to its end, add --keep-going"
+            warnings.append(RunWarning("script_cut_short", f"a violation ended the run before the script did{advice}"))
+        return warnings
+
     def add(self, outcome: Outcome) -> None:
         self.seed_count += 1
         self.steps += outcome.steps
@@ -81,6 +114,7 @@ class SweepTotals(msgspec.Struct):
         self.gossip_messages += outcome.gossip
         self.virtual_us += outcome.virtual_us
         self.counters.add(outcome.exercised)
+        self.skips.merge(outcome.skips)
         self.violating_seeds += outcome.violation is not None
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)

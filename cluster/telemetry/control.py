@@ -145,6 +145,16 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
     message: RaftMessage | GossipMessage | None = None
 
 
+class FaultApplied(msgspec.Struct, frozen=True, array_like=True, tag="applied"):
+    """A fault affected a message from `node` to `target`, or a write to the node's disk (see `faults.effects`).
+
+    A node sends this once per link or disk, and again after each `SetFaultPlan`.
+    """
+
+    node: NodeId
+    target: NodeId
+
+
 class NodeResponse(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
     """The response to a `NodeRequest`. `rejection` is the reason for rejecting it, or "" if it was accepted.
 
@@ -271,6 +281,7 @@ ControlMessage = (
     | NodeEventBatch
     | TraceBatch
     | BreakpointReached
+    | FaultApplied
     | NodeResponse
     | SetRate
     | VerifyAckedWrites

@@ -447,12 +447,14 @@ def _on_fault_ended(view: ClusterView, event: events.FaultEnded) -> ClusterView:
     ended = view.faults.get(event.id)
     if ended is None:
         return view
-    past = PastFault(fault=ended.fault, ended_us=event.at_us, reason=event.reason, residue=event.residue)
+    past = PastFault(ended.fault, event.at_us, event.reason, event.residue, event.no_effect)
     left = {number: fault for number, fault in view.faults.items() if number != event.id}
     view = replace(view, faults=left, past_faults=(*view.past_faults, past)[-PAST_FAULTS_MAX:])
     if ended.fault.kind == "pause":
         view = apply_pause_change(view, ended.fault.targets, event.at_us)
     residue = f" ({event.residue})" if event.residue else ""
+    if event.no_effect:
+        residue += f" (no effect: {event.no_effect})"
     text = f"{display_command(ended.fault.text)}  #{event.id} {display_end_reason(event.reason)}{residue}"
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 

@@ -23,6 +23,7 @@ from cluster.telemetry.exits import EXIT_DEFECT
 from cluster.telemetry.fold import fold
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
+from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour, SuspicionOutcome
 
@@ -74,6 +75,7 @@ class Reporter:
         self._repetitions: dict[str, bool] = {}  # client name of an `every` -> whether its command ever succeeded
         self._rejected_repetitions: dict[str, ReportEntry] = {}  # the first rejection of those that never did
         self._acked_lost_max = 0
+        self._skips = Skips.from_view(initial)
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
         self.write_errors: list[str] = []  # why the recording or the history file ended before the lab
@@ -102,6 +104,7 @@ class Reporter:
             tunings_before = self.view.tunings
             self.view = fold(self.view, event)
             self._record_event(event)
+            self._skips.feed(event)
             if self.view.tunings is not tunings_before and self.view.tunings:
                 self._tunings.begin_period(self.view, self.view.tunings[-1])
             if isinstance(event, e.CheckStatusChanged):
@@ -223,6 +226,14 @@ class Reporter:
             return f"{display_check(inconclusive[0].check_name)}: {inconclusive[0].evidence or 'could not be checked'}"
         return "" if self.view.acked is not None else "the acknowledged writes were not verified in time"
 
+    def list_warnings(self) -> list[RunWarning]:
+        """List what the run did not test or did not record. Warnings do not change the verdict."""
+        warnings = self._skips.list_warnings()
+        warnings += [RunWarning(INCOMPLETE_FILE, error) for error in self.write_errors]
+        if self.view.lost:
+            warnings.append(RunWarning("telemetry_lost", f"events that the checkers missed: {self.view.lost}"))
+        return warnings
+
     def _ms_since_opening(self, at_us: Micros) -> float | None:
         lab = self.view.lab
         return round((at_us - lab.at_us) / 1000, 1) if lab else None
@@ -301,6 +312,7 @@ class Reporter:
             "unavailable_ms": round(ops.longest_gap_us / 1000, 1) if ops else None,
             "unavailable_total_ms": round(ops.unavailable_us / 1000, 1) if ops else None,
             "telemetry_lost": view.lost,
+            "warnings": msgspec.to_builtins(self.list_warnings()),
             "closed": view.closed or None,
             "clean_exit": bool(view.closed) and view.clean,
             "totals": {**totals, "false_verdicts": self._false_suspicions, "missed_expectations": self._missed},

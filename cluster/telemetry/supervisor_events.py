@@ -122,12 +122,14 @@ class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
     Attributes:
         reason: "expired", "undone", "healed", "done", or one of the constants above.
         residue: A description of the effects that outlast the fault, such as "the data on disk is lost", or "".
+        no_effect: The reason why the fault had no effect, for display. "" if it had one, or if that is not known.
     """
 
     at_us: Micros
     id: int
     reason: str = msgspec.field(name="why")
     residue: str
+    no_effect: str = ""
 
 
 class FaultPlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
@@ -206,6 +208,7 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
     # The total time in which operations were requested and none succeeded (see `check.availability`).
     unavailable_us: Micros = 0
     longest_gap_us: Micros = 0  # the longest single such period
+    unsuccessful_types: tuple[str, ...] = ()  # the operation types, such as "cas", that have not succeeded yet
 
 
 class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):

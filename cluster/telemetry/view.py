@@ -92,6 +92,7 @@ class PastFault(msgspec.Struct, frozen=True):
     ended_us: Micros
     reason: str = msgspec.field(name="why")
     residue: str
+    no_effect: str = ""  # as in `FaultEnded`
 
 
 class LeaderTerm(msgspec.Struct, frozen=True):

@@ -153,7 +153,7 @@ def test_rejected_script_line_is_reported_and_the_run_continues(runtime: Path) -
     done = faultline(runtime, *LIVE, "--script", "-", stdin=b"at 0 restart n1\nat 0 put a b\n")
     assert done.returncode == UNKNOWN
     assert "restart n1: n1 is not down" in done.stdout
-    assert "exit       clean" in done.stdout
+    assert "shutdown   clean" in done.stdout
 
 
 @pytest.mark.processes
@@ -265,7 +265,7 @@ def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "1", "--for", "1s", "--record", "/dev/full")
     assert (done.returncode, done.stderr) == (0, "faultline: recording /dev/full stopped: No space left on device\n")
     assert "recording /dev/full stopped: No space left on device" in done.stdout
-    assert "exit       clean" in done.stdout
+    assert "shutdown   clean" in done.stdout
 
 
 @pytest.mark.exhaustive

@@ -64,7 +64,8 @@ def _describe_result(done: CommandDone) -> str:
 def _describe_fault_end(past: PastFault) -> str:
     reason = display_end_reason(past.reason)
     residue = f", {past.residue}" if past.residue else ""
-    return f"Fault {past.fault.id} ended: {reason}{residue}."
+    no_effect = f" No effect: {past.no_effect}." if past.no_effect else ""
+    return f"Fault {past.fault.id} ended: {reason}{residue}.{no_effect}"
 
 
 def _identify_state(view: ClusterView) -> Hashable:

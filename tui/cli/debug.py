@@ -4,17 +4,20 @@ SEED is the seed of a simulated run, REPRO a failing run saved by `sim`, and REC
 
 Exit codes:
 - 0: All debugger commands succeeded, and no invariant violation was found.
-- 1: All debugger commands succeeded, and the run violates an invariant.
+- 1: All debugger commands succeeded, and the run violates an invariant or misses an expectation of its script.
 - 2: A command is invalid.
 - 3: The run does not contain a requested step, message or event, or a repro's replay differs from its stored run.
+  Also, as in `sim`, a script line never succeeded.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
+import msgspec
 
 from cluster.commands.tuning import TuningChange
 from cluster.core.errors import UsageError
@@ -26,15 +29,21 @@ from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug_live import run_live_commands
 from tui.cli.debug_screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug_text import render_svg, run_and_report
-from tui.cli.exits import GOOD, print_error
+from tui.cli.exits import GOOD, VIOLATION, print_error
+from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
-from tui.option_types import Duration, set_option
+from tui.option_types import Duration, keep_going_option, list_given_options, set_option
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
+    from cluster.commands.script import ScriptLine
     from cluster.session.recording import Recording
+    from cluster.sim.debugger import Debugger
+    from cluster.telemetry.skips import RunWarning
     from tui.web.settings import ShareSettings
 
+# Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
+_RunDebugger = Callable[[Sequence[str], Callable[[], Mapping[str, object]]], int]
 _FAULT_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
 _FAULT_NAMES = tuple(_FAULT_DISPLAY_NAMES.get(name, name) for name in FAULTS)
 COMMANDS_HELP = """\
@@ -99,7 +108,10 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 )
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
 @click.option(
-    "--steps", default=STEPS_DEFAULT, show_default=True, help="Number of simulation steps before all faults are healed."
+    "--steps",
+    type=int,
+    help="Number of simulation steps before all faults are healed. A script always runs to its end.  "
+    f"[default: {STEPS_DEFAULT}; with --script, the script's length]",
 )
 @click.option(
     "--faults",
@@ -124,8 +136,9 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     "--script",
     default="",
     metavar="FILE",
-    help="Run a fault script with lines such as 'at 1 crash leader'. Use '-' for standard input.",
+    help="Run a script with lines such as 'at 1 crash leader', as `sim` does. Use '-' for standard input.",
 )
+@keep_going_option
 @click.option(
     "--rerun",
     is_flag=True,
@@ -147,7 +160,7 @@ def command(
     live: bool,
     for_us: Micros,
     nodes: int,
-    steps: int,
+    steps: int | None,
     faults: str | None,
     bugs: tuple[str, ...],
     tuning: tuple[TuningChange, ...],
@@ -155,6 +168,7 @@ def command(
     clients: int,
     calm: bool,
     script: str,
+    keep_going: bool,
     rerun: bool,
     commands: tuple[str, ...],
     as_json: bool,
@@ -186,42 +200,73 @@ def command(
         )
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
-    from tui.cli.sim import parse_fault_kinds
+    from cluster.sweep.options import build_template
 
     debugger: ReadOnlyDebugger[Any]
+    source = target
+    warning = ""
+    lines: Sequence[ScriptLine] = ()
+    recording_warnings: Sequence[RunWarning] = ()
     if _is_recording(target):
         _reject_options(ctx, "cannot be used with a recording")
-        debugger = _open_recording(Recording(target), target)
-        source = target
-        warning = ""
+        debugger, recording_warnings = _open_recording(Recording(target), target)
     elif target.isascii() and target.isdigit() and len(target) < 19:
-        default_faults = "none" if calm or script else "all"
-        setup = Setup(
-            seed=int(target),
+        for option in {"--for", "--rerun"}.intersection(list_given_options(ctx, allowed=("target",))):
+            print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
+        template = build_template(
             nodes=nodes,
             steps=steps,
-            fault_kinds=parse_fault_kinds(faults or default_faults),
-            injected_bugs=bugs,
+            faults=faults or ("none" if calm else None),
+            bugs=bugs,
+            calm=calm,
             tuning=tuning,
             gossip_checks=gossip_checks,
-            clients=clients,
-            uniform_environment=calm,
-            schedule=_read_schedule(script) if script else None,
+            has_script=bool(script),
+            keep_going=keep_going,
         )
+        setup, lines = _add_script(msgspec.structs.replace(template, seed=int(target), clients=clients), script)
         check_setup(setup)
         debugger = Debugger(setup, _write_output_file)
         source = f"seed {target}"
-        warning = ""
     else:
         _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed=("rerun",))
-        source = target
         debugger, warning = _open_repro(target, rerun=rerun)
     debugger.formats["svg"] = render_svg
-    if is_interactive:
-        return show_debugger(debugger, source, warning, share)
-    return run_and_report(
-        debugger, _require_commands(commands), target, PROMPT_HELP, as_json=as_json, divergence_warning=warning
+
+    def run(notices: Sequence[str], extra_json: Callable[[], Mapping[str, object]]) -> int:
+        if is_interactive:
+            return show_debugger(debugger, source, warning, share, notices)
+        return run_and_report(
+            debugger,
+            _require_commands(commands),
+            target,
+            PROMPT_HELP,
+            as_json=as_json,
+            divergence_warning=warning,
+            extra_json=extra_json,
+        )
+
+    if isinstance(debugger, Debugger):
+        return _debug_simulation(debugger, lines, run)
+    return run(
+        [each.text for each in recording_warnings], lambda: {"warnings": msgspec.to_builtins(recording_warnings)}
     )
+
+
+def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger) -> int:
+    """Call `run`, and then report what the current branch did not run. `lines` is empty for a repro."""
+    from cluster.commands.script import parse_script_lines
+    from tui.cli.script_debug import derive_script_exit_code, format_notices, preview_run, report_branch
+
+    setup = debugger.run.setup
+    if setup.script and not lines:
+        lines = parse_script_lines("\n".join(setup.script))
+    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines))
+    for notice in format_notices(report_branch(debugger.run, lines)):
+        print_error(notice, GOOD)
+    if code != GOOD:
+        return code
+    return derive_script_exit_code(debugger.run) if debugger.run.violation is None else VIOLATION
 
 
 def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
@@ -251,13 +296,15 @@ def _write_output_file(name: str, data: bytes) -> None:
     write_atomically(Path(name), data)
 
 
-def _read_schedule(path: str) -> tuple[str, ...]:
-    """Read a fault script and return it as a schedule, timed from the start of the run."""
-    from cluster.commands import parse_script
-    from cluster.sim.schedule import format_timed_command
+def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
+    """Return the setup with the script at `path`, if there is one, and the script's lines."""
+    from cluster.sim.script_parsing import encode_script, parse_simulated_script
 
+    if not path:
+        return setup, []
     name, text = read_script(path)
-    return tuple(map(format_timed_command, parse_script(text, name)))
+    lines = parse_simulated_script(text, name, setup.members)
+    return msgspec.structs.replace(setup, script=encode_script(lines)), lines
 
 
 # ---- recordings -----------------------------------------------------------------------------------------------------
@@ -269,22 +316,27 @@ def _is_recording(path: str) -> bool:
     return starts_with(path, HEADER_PREFIX)
 
 
-def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
-    """Load a recording into a debugger, then close the recording. Raise `UsageError` if it has no messages."""
+def _open_recording(recording: Recording, path: str) -> tuple[ReadOnlyDebugger[Any], list[RunWarning]]:
+    """Load a recording into a debugger, and close it. Print and return its warnings.
+
+    Raise `UsageError` if the recording has no messages.
+    """
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recorded_trace import load_observed_run, load_recorded_run
     from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
     from cluster.telemetry.traffic import KIND_USER_NODES
 
     try:
-        if recording.damage_warning:
-            print_error(recording.damage_warning, GOOD)
+        warnings = recording.list_warnings()
+        print_warnings(warnings)
         opened = recording.event(0)
         is_own = isinstance(opened, LabOpened) and opened.kind == KIND_USER_NODES
         run = load_observed_run(recording) if is_own else load_recorded_run(recording)
         if run.gap_warning:
-            print_error(f"{path}: {run.gap_warning}", GOOD)
-        return ReadOnlyDebugger(run, _write_output_file)
+            warnings.append(RunWarning(INCOMPLETE_FILE, f"{path}: {run.gap_warning}"))
+            print_warnings(warnings[-1:])
+        return ReadOnlyDebugger(run, _write_output_file), warnings
     finally:
         recording.close()
 
@@ -305,7 +357,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
     warning = "" if same else divergence_note(repro, path, shows_recording=shows_recording)
     debugger: ReadOnlyDebugger[Any]
     if shows_recording:
-        debugger = _open_recording(open_stored_recording(repro, path), path)
+        debugger, _ = _open_recording(open_stored_recording(repro, path), path)
         has_violation = debugger.run.violation is not None
     elif outcome is None:
         raise UsageError(warning)
@@ -319,14 +371,5 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
 
 def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = ()) -> None:
     """Raise `UsageError` if the user gave an option that configures a new run, unless it is in `allowed`."""
-    given = [
-        next(name for name in parameter.opts if name.startswith("--"))
-        for parameter in ctx.command.params
-        if parameter.name not in ("target", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)
-        and ctx.get_parameter_source(parameter.name or "") is _FROM_COMMAND_LINE
-    ]
-    if given:
+    if given := list_given_options(ctx, ("target", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)):
         raise UsageError(f"{', '.join(given)}: {reason}")
-
-
-_FROM_COMMAND_LINE = click.core.ParameterSource.COMMANDLINE

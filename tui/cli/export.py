@@ -13,6 +13,7 @@ from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.exported_names import exported_name
 from cluster.telemetry.traffic import KIND_USER_NODES, StdinWritten
 from cluster.text.escaping import escape_controls
+from tui.cli.script_report import print_warnings
 
 
 @click.command("export")
@@ -52,8 +53,7 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
     out.flush()
-    if recording.damage_warning:
-        print(f"faultline: {recording.damage_warning}", file=sys.stderr)
+    print_warnings(recording.list_warnings())
     return 0
 
 
@@ -89,8 +89,7 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
             "select another)",
             file=sys.stderr,
         )
-    if recording.damage_warning:
-        print(f"faultline: {recording.damage_warning}", file=sys.stderr)
+    print_warnings(recording.list_warnings())
     return 0
 
 

@@ -7,6 +7,7 @@ Invariants:
 - The exit code is the checkers' verdict: 1 violation, 3 not fully checked, 4 environment failure.
 - A process killed from outside counts as another fault and is reported beside the verdict. A process that exits on its
   own fails the run.
+- The last line of a text report is the verdict, so messages on standard error come before the report.
 - With `--keep`, the healed lab keeps running, and the report says so.
 """
 
@@ -15,10 +16,11 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from cluster.clock.monotonic import now_us
-from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
@@ -54,26 +56,28 @@ def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: b
     failure = run.describe_failure()
     verdict = run.derive_verdict()
     if failure:
-        document["exit_code"] = ENVIRONMENT
+        code, reason = ENVIRONMENT, failure
     else:
-        document["exit_code"] = INTERRUPTED if interrupted else int(verdict.code)
+        code, reason = (INTERRUPTED, "") if interrupted else (int(verdict.code), verdict.reason)
+    document |= {"exit_code": code, "reason": reason}
+    for write_error in reporter.write_errors:
+        print_error(write_error, GOOD)  # a failed write does not change the verdict
+    if not failure:
+        _print_unexpected_exits(document)
+    if reason:
+        print_error(reason, code)
     if as_json:
         print(json.dumps(document, ensure_ascii=False))
     else:
         print(format_spoken_report(document) if lines else format_report(document))
-    for write_error in reporter.write_errors:
-        print_error(write_error, GOOD)  # a failed write does not change the verdict
-    if failure:
-        raise EnvironmentFailed(failure)
+    return code
+
+
+def _print_unexpected_exits(document: Mapping[str, Any]) -> None:
     for exit_report in document["unexpected_exits"][:UNEXPECTED_EXITS_SHOWN_MAX]:
         print_error(describe_unexpected_exit(exit_report), GOOD)
     if (more := document["totals"]["unexpected_exits"] - UNEXPECTED_EXITS_SHOWN_MAX) > 0:
         print_error(f"and {more} more unexpected exit{'s' * (more != 1)}", GOOD)
-    if interrupted:
-        return INTERRUPTED
-    if verdict.reason:
-        print_error(verdict.reason, verdict.code)
-    return int(verdict.code)
 
 
 async def _run_lab(spec: LabSpec, steps: Steps, duration_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:

@@ -21,6 +21,7 @@ from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.skips import Skips
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
@@ -154,7 +155,9 @@ async def _show_session(
         from tui.cli.script_report import format_rows, script_rows
         from tui.cli.summary import format_exit_summary  # imported late to keep startup fast
 
-        for row in format_rows(script_rows(line.document() for line in script.results.snapshot())):
+        rows = script_rows(line.document() for line in script.results.snapshot())
+        rows += [("warning", warning.text) for warning in Skips.from_view(app.store.view).list_warnings()]
+        for row in format_rows(rows):
             print_notice(row)
         print_notice(format_exit_summary(app.store.view))
     if signalled:

@@ -14,7 +14,7 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.completion import verbs_of
@@ -24,6 +24,7 @@ from cluster.session.live import LiveSession
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.skips import RunWarning, Skips
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
@@ -34,7 +35,7 @@ from tui.cli.input_lines import InputLines
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
-from tui.cli.script_report import script_rows
+from tui.cli.script_report import script_rows, verdict_row
 from tui.cli.summary import format_exit_summary
 from tui.cli.user_paths import config_file, state_home
 from tui.modes.lab.command_validation import ValidatedCommand, validate_command
@@ -142,7 +143,19 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     if session.run_dir.exists():
         name = session.run_dir.name
         print_line(f"Lab {name} is still running. Run 'faultline attach {name}' to attach, or add --stop to stop it.")
-    return client.exit_code()
+    code = client.exit_code()
+    reason = derive_interactive_verdict(view, client.script).reason
+    if code in (USAGE, UNKNOWN) and not reason:
+        reason = "a command did not succeed"
+    print_verdict(code, reason, Skips.from_view(view).list_warnings())
+    return code
+
+
+def print_verdict(exit_code: int, reason: str, warnings: Sequence[RunWarning]) -> None:
+    """Print the warnings, and then the verdict as the last line."""
+    rows = [*(("warning", warning.text) for warning in warnings), verdict_row(exit_code, reason, len(warnings))]
+    for label, text in rows:
+        print_line(plain_text.spell_out_symbols(f"{label}: {text}"))
 
 
 class LineClient:

@@ -6,21 +6,25 @@ simulated run can be repeated.
 
 from __future__ import annotations
 
-import sys
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
+import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
+from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.plaintext import TextDecodeError, decode_text
+from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
+from tui.cli.script_report import print_warnings
 from tui.cli.share_options import reject_share, share_options
 
 if TYPE_CHECKING:
     from cluster.session.playback import Playback
+    from cluster.telemetry.view import ClusterView
     from tui.web.settings import ShareSettings
 
 
@@ -66,38 +70,59 @@ def command(
         return _print_as_text(file)
     playback = open_playback(file)
     require_terminal()
-    if playback.damage_warning:
-        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
+    warnings = playback.recording.list_warnings()
+    print_warnings(warnings)
     ui = UiState(
         mode="REPLAY",
         observer=True,
         paused=True,
         ascii=ascii_only,
-        status=StatusText(playback.damage_warning.removeprefix(f"{file}: ")),
+        status=StatusText(warnings[0].text.removeprefix(f"{file}: ") if warnings else ""),
     )
     return show_recording(playback, playback.initial, ui, theme, share)
 
 
 def _print_as_text(file: str) -> int:
     """Print the recording in the plain-text format of `faultline live --lines`, with a time before each line."""
+    from cluster.telemetry.events import CommandDone
     from cluster.telemetry.fold import fold
     from cluster.telemetry.view import EMPTY
     from cluster.text.plaintext import mask_controls
-    from tui.cli.announcer import Announcer
+    from tui.cli.announcer import Announcer, describe_command_results
+    from tui.cli.lines import print_verdict
     from tui.modes.lab.panes.plain_text import spell_out_symbols
     from tui.widgets.drawing.spans import duration
 
     playback = open_playback(file)
-    if playback.damage_warning:
-        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
+    warnings = playback.recording.list_warnings()
+    print_warnings(warning for warning in warnings if warning.code == INCOMPLETE_FILE)
     view = EMPTY
     announcer = Announcer()
     with closing(playback.recording) as recording:
         for number in range(recording.event_count):
-            view = fold(view, recording.event(number))
-            for line in announcer.poll(view, view.latest_event_us):
+            event = recording.event(number)
+            view = fold(view, event)
+            lines = announcer.poll(view, view.latest_event_us)
+            if isinstance(event, CommandDone) and not event.ok:
+                lines += describe_command_results([event], event.client_name)
+            for line in lines:
                 print(mask_controls(f"{spell_out_symbols(duration(view.now_us - recording.began_us))}: {line}"))
+    print_verdict(*_derive_recorded_verdict(view, is_complete=recording.is_complete), warnings)
     return 0
+
+
+def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[int, str]:
+    """Return the exit code that the recorded checks stand for, and the reason."""
+    from cluster.telemetry.check_names import display_check
+
+    for state, code in (("violated", VIOLATION), ("unknown", UNKNOWN)):
+        if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
+            return code, ", ".join(names)
+    if not is_complete:
+        return UNKNOWN, "the recording is incomplete"
+    if view.traffic.result is not None and view.traffic.result.vacuous_reason:
+        return UNKNOWN, view.traffic.result.vacuous_reason
+    return (GOOD, "no recorded check failed") if view.checks else (UNKNOWN, "the recording has no check results")
 
 
 def _list_chapters(file: str, as_json: bool) -> int:
@@ -115,6 +140,7 @@ def _list_chapters(file: str, as_json: bool) -> int:
     document = {
         "length_s": length_us / SECOND,
         "note": playback.damage_warning,
+        "warnings": msgspec.to_builtins(recording.list_warnings()),
         "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
     }
     lines = [
@@ -124,8 +150,8 @@ def _list_chapters(file: str, as_json: bool) -> int:
     if outline.is_uneventful:
         lines.append("no faults or other events in this recording")
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
-    if playback.damage_warning and not as_json:
-        print(f"faultline: {playback.damage_warning}", file=sys.stderr)
+    if not as_json:
+        print_warnings(recording.list_warnings())
     return 0
 
 

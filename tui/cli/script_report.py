@@ -1,6 +1,6 @@
-"""Formats the results of a command script (`--script`) as text, with one row per script line.
+"""Formats the rows that the text reports share: one for each script line, note and warning, and the verdict.
 
-The input is the `script` list in the JSON report of `faultline live` or `faultline sim`.
+The input is the JSON report of `faultline live`, `sim` or `debug`.
 """
 
 from __future__ import annotations
@@ -10,15 +10,40 @@ from typing import Any
 
 from cluster.commands import display_command
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.skips import RunWarning
 from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 
 # A label and its text.
 Row = tuple[str, str]
+_VERDICTS = {GOOD: "PASS", VIOLATION: "VIOLATION", UNKNOWN: "UNKNOWN", INTERRUPTED: "INTERRUPTED"}
 
 
 def format_rows(rows: Iterable[Row]) -> list[str]:
     """Format each row as a line, with the labels in a column. Mask control characters, which user data may contain."""
     return [mask_controls(f"{label:<10} {text}") for label, text in rows]
+
+
+def warning_rows(report: Mapping[str, Any]) -> list[Row]:
+    """Return one row for each of the report's notes and warnings."""
+    return [
+        *(("note", note) for note in report.get("notes", ())),
+        *(("warning", warning["text"]) for warning in report["warnings"]),
+    ]
+
+
+def print_warnings(warnings: Iterable[RunWarning]) -> None:
+    """Print warnings to standard error, for a command whose output is not a report."""
+    for warning in warnings:
+        print_error(warning.text, GOOD)
+
+
+def verdict_row(exit_code: int, reason: str = "", warning_count: int = 0, label: str = "") -> Row:
+    """Return the last row of a report, such as `PASS (2 warnings)`. `label` replaces the name of the exit code."""
+    text = label or _VERDICTS.get(exit_code, "ERROR")
+    if warning_count and exit_code == GOOD:
+        text += f" ({warning_count} warning{'s' * (warning_count != 1)})"
+    return "verdict", f"{text}: {reason}" if reason else text
 
 
 def outcome_label(outcome: str) -> str:

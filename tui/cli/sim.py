@@ -42,7 +42,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.sim_report import format_sweep_report
 from tui.cli.sim_repro import replay_repro
-from tui.option_types import NumberRange, set_option
+from tui.option_types import NumberRange, keep_going_option, list_given_options, set_option
 
 EPILOG = """\b
 Examples:
@@ -114,6 +114,7 @@ SUGGEST_COMPILE_REMAINING_S = 240.0
     "Enabled automatically when you inject a gossip or failure detector bug.",
 )
 @set_option
+@keep_going_option
 @click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
 @click.option(
     "--engine", default="", metavar="dask://HOST:PORT", help="Run the seeds on this Dask scheduler's workers."
@@ -140,7 +141,9 @@ SUGGEST_COMPILE_REMAINING_S = 240.0
     help="Replay a saved failure. If it no longer reproduces, search the --seeds range for the same violation.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
+@click.pass_context
 def command(
+    ctx: click.Context,
     nodes: int,
     seeds: tuple[int, int],
     steps: int | None,
@@ -150,6 +153,7 @@ def command(
     bugs: tuple[str, ...],
     gossip_checks: bool,
     tuning: tuple[TuningChange, ...],
+    keep_going: bool,
     jobs: int,
     engine: str,
     stop_after: int,
@@ -163,6 +167,8 @@ def command(
     minimized.
     """
     if repro:
+        if ignored := list_given_options(ctx, allowed=("repro", "seeds", "out", "as_json")):
+            print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
     template = build_template(
         nodes=nodes,
@@ -173,7 +179,10 @@ def command(
         tuning=tuning,
         gossip_checks=gossip_checks,
         has_script=bool(script),
+        keep_going=keep_going,
     )
+    if engine and jobs > 1:
+        print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)
     lines = _load_script(script, template.members) if script else []
     template = msgspec.structs.replace(template, script=encode_script(lines))
     progress = _Progress(seeds[1] - seeds[0] + 1)
@@ -183,15 +192,18 @@ def command(
     progress.end()
     repros, write_error = write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
-    report = {**build_report(totals, repros), "exit_code": code}
+    report = {**build_report(totals, repros), "exit_code": code, "reason": reason}
+    # Messages come before the report, whose last line is the verdict.
+    if write_error:
+        print_error(write_error, ENVIRONMENT)
+    if reason:
+        print_error(reason, code)
     print(
         json.dumps(report, ensure_ascii=False)
         if as_json
         else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(bugs)))
     )
-    if write_error:
-        print_error(write_error, ENVIRONMENT)
-    return print_error(reason, code) if reason else code
+    return code
 
 
 def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:

@@ -11,7 +11,8 @@ from cluster.sim.setup import display_fault_kind
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
-from tui.cli.script_report import format_rows, script_rows
+from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
+from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
 
 # Display names for the report's verdicts, where the JSON name is unclear.
 _VERDICT_LABELS = {"good": "PASS", "violated": "FAIL"}
@@ -73,7 +74,21 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
     if repro := next((v["repro"] for v in violations if v["repro"]), ""):
         blame = " --do blame" if has_injected_bug else ""
         lines.append(f"to find the cause: faultline debug {quote_path(repro)} --do 'why violation'{blame}")
-    return "\n".join([*lines, f"trace hash: {report['trace_hash']}"])
+    lines += [f"trace hash: {report['trace_hash']}", *format_rows(warning_rows(report))]
+    if "exit_code" in report:
+        code = report["exit_code"]
+        label = verdict if code in (GOOD, VIOLATION, UNKNOWN) else ""
+        lines += format_rows([verdict_row(code, _describe_verdict(report), len(report["warnings"]), label)])
+    return "\n".join(lines)
+
+
+def _describe_verdict(report: Mapping[str, Any]) -> str:
+    reason: str = report["reason"].removeprefix("VACUOUS: ")
+    if not report["violations"]:
+        return reason
+    checks = ", ".join(dict.fromkeys(display_check(v["monitor"]) for v in report["violations"]))
+    failed = f"{report['violating_seeds']:,} of {_format_count(report['seeds'], 'seed')} failed ({checks})"
+    return f"{failed}; {reason}" if reason else failed
 
 
 def _format_count(count: int, singular: str, plural: str = "") -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -25,6 +26,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro
+from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
 
 
 class _Violation(msgspec.Struct, frozen=True):
@@ -73,14 +75,29 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
         )
         search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
 
-    if as_json:
-        print(json.dumps(_build_json_report(repro, outcome, search), ensure_ascii=False))
+    found = replayed if search is None or search.violation is None else search.violation
+    if found.monitor:
+        code, reason = VIOLATION, display_check(found.monitor)
     else:
-        print(with_launcher_name("\n".join(map(mask_controls, _format_report(repro, path, outcome, search)))))
+        code, reason = (GOOD, "") if same else (UNKNOWN, "the replay differs from the stored run")
+    skipped = _list_skipped(outcome)
+    if as_json:
+        print(json.dumps({**_build_json_report(repro, outcome, search), **skipped}, ensure_ascii=False))
+    else:
+        rows = [*script_rows(skipped["script"]), *warning_rows(skipped), verdict_row(code, reason)]
+        lines = [*map(mask_controls, _format_report(repro, path, outcome, search)), *format_rows(rows)]
+        print(with_launcher_name("\n".join(lines)))
+    return code
 
-    if replayed.monitor or (search is not None and search.violation is not None):
-        return VIOLATION
-    return GOOD if same else UNKNOWN
+
+def _list_skipped(outcome: Outcome | None) -> dict[str, Any]:
+    """Return the `script` and `warnings` fields of the report."""
+    if outcome is None:
+        return {"script": [], "warnings": []}
+    return {
+        "script": [line.document() for line in outcome.lines],
+        "warnings": msgspec.to_builtins(outcome.skips.list_warnings()),
+    }
 
 
 def _violation_from_outcome(outcome: Outcome | None) -> _Violation:
@@ -153,6 +170,8 @@ def _format_setup(repro: Repro) -> Iterator[str]:
         yield f"injected bugs: {', '.join(setup.injected_bugs)}"
     if setup.tuning:
         yield f"settings: {', '.join(f'{field}={value}' for field, value in setup.tuning)}"
+    if setup.keep_going:
+        yield "options: --keep-going"
     if setup.schedule is None and setup.fault_kinds:
         yield f"faults: random ({', '.join(map(display_fault_kind, setup.fault_kinds))})"
     elif not setup.schedule and not setup.script:

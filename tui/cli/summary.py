@@ -17,7 +17,8 @@ from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
-from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
+from tui.cli.exits import VIOLATION
+from tui.cli.script_report import Row, format_rows, outcome_label, script_rows, verdict_row, warning_rows
 from tui.modes.lab.panes.plain_text import spell_out_symbols
 
 _TIME_ORIGIN_NOTE = "script times are relative to the first election; all others are relative to lab start"
@@ -119,8 +120,22 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
             for found in report["invariants"]["violations"]
         ],
         *_truncation_rows(report, "violations", "violations"),
-        ("exit", _describe_shutdown(report)),
+        *warning_rows(report),
+        ("shutdown", _describe_shutdown(report)),
+        *([_verdict_row(report)] if "exit_code" in report else []),
     ]
+
+
+def _verdict_row(report: Mapping[str, Any]) -> Row:
+    reason = report["reason"]
+    if report["exit_code"] == VIOLATION:
+        failed = [display_check(name) for name, state in report["invariants"]["states"].items() if state == "violated"]
+        if report["linearizable"] is False:
+            failed.append(display_check("linearizable"))
+        if report["acked_lost"]:
+            failed.append(display_check("acked"))
+        reason = "; ".join(filter(None, (", ".join(failed), reason)))
+    return verdict_row(report["exit_code"], reason, len(report["warnings"]))
 
 
 def format_operations(ops: Mapping[str, int]) -> str:

@@ -94,6 +94,9 @@ class FakeEnvironment:
         self.done.append("write")
         return 7
 
+    def oldest_request_age_us(self, lab_us):
+        return 0
+
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         self.done.append(("disk", mode, delay_us))
 

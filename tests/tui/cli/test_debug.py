@@ -22,6 +22,7 @@ from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run as play
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
+from cluster.telemetry.events import LabClosed
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
@@ -142,13 +143,6 @@ def test_unwritable_file_is_an_environment_failure(capsys: pytest.CaptureFixture
     assert len(err.splitlines()) == 1
 
 
-def test_a_schedule_is_timed_from_the_beginning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    script = tmp_path / "cut.txt"
-    script.write_text("at 0.5 crash leader for 1s\n")
-    assert run([*CALM, "--script", str(script), "--do", "to crash"]) == 0
-    assert ", 0.5000 s: " in capsys.readouterr().out
-
-
 def test_a_repro_opens_at_its_violation_and_gives_its_code(repro: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["debug", str(repro), "--do", "why"]) == 1
     assert run(["debug", str(repro), "--do", "show", "--json"]) == 1
@@ -217,8 +211,18 @@ def recording(tmp_path: Path) -> str:
         journal.write(event)
     for node, body in reports(trace, PARTITIONED.members):
         journal.write_trace_frame(CONTROL.encode(TraceBatch(node, body)))
+    journal.write(LabClosed(max(event.at_us for event in events(trace)), True, "over"))
     journal.close()
     return file
+
+
+def test_truncated_recording_is_reported_in_json(recording, capsys):
+    Path(recording).write_bytes(Path(recording).read_bytes()[:-200])
+    assert run(["debug", recording, "--do", "step", "--json"]) == 0
+    out, err = capsys.readouterr()
+    warning = json.loads(out)["warnings"][0]
+    assert warning["code"] == "incomplete_file"
+    assert warning["text"] in err
 
 
 def test_recording_with_messages_supports_the_same_queries(recording: str, capsys: pytest.CaptureFixture[str]) -> None:

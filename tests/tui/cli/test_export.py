@@ -9,7 +9,7 @@ import pytest
 
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.session.journal import Journal
-from cluster.telemetry.events import Event, FaultPlanChanged
+from cluster.telemetry.events import Event, FaultPlanChanged, LabClosed
 from tests.cluster.telemetry.sample_events import opened, state
 from tui.cli import run
 from tui.cli.exits import USAGE
@@ -18,6 +18,7 @@ EVENTS: list[Event] = [
     opened(),
     FaultPlanChanged(5, FaultPlan(1, (LinkFault("n1", "n2", loss=0.2, fault_id=3),)), (("n1", "n2", "n3"),)),
     state("n1", 9, commit=7),
+    LabClosed(10, True, "over"),
 ]
 
 
@@ -36,7 +37,7 @@ def test_every_event_is_one_line_with_names(recording: Path, capfdbinary: pytest
     assert run(["export", str(recording), "--to", "jsonl"]) == 0
     out, err = capfdbinary.readouterr()
     lines = [json.loads(line) for line in out.splitlines()]
-    assert [line["event"] for line in lines] == ["LabOpened", "PlanChanged", "NodeState"]
+    assert [line["event"] for line in lines] == ["LabOpened", "PlanChanged", "NodeState", "LabClosed"]
     assert lines[0]["nodes"] == ["n1", "n2", "n3"]
     link = lines[1]["plan"]["links"][0]
     assert (link["source"], link["target"], link["loss"], link["lease"]) == ("n1", "n2", 0.2, 3)
@@ -50,7 +51,7 @@ def test_truncated_recording_is_exported_with_a_warning(
     recording.write_bytes(recording.read_bytes()[:-1])
     assert run(["export", str(recording)]) == 0
     out, err = capfdbinary.readouterr()
-    assert len(out.splitlines()) == 2
+    assert len(out.splitlines()) == len(EVENTS) - 1
     assert err.startswith(b"faultline: ")
     assert b"truncated within a frame" in err
 

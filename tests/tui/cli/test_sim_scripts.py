@@ -99,7 +99,7 @@ def test_text_report_has_every_line_and_the_value_of_a_get(sim):
     code, text = sim("at 1 put pet zebra\nat 2 get pet\nat 3 restart all\nat 4 restart n1", "--calm", text=True)
     rows = [line for line in text.splitlines() if " line " in line]
     assert code == 3
-    assert [row.split()[0] for row in rows] == ["done", "done", "needless", "rejected"]
+    assert [row.split()[0] for row in rows] == ["done", "done", "needless", "rejected", "verdict"]
     assert "zebra" in rows[1]
 
 

@@ -8,7 +8,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops, ready, role, state, up
-from tui.cli.summary import format_exit_summary, format_lab_status, format_report
+from tui.cli.summary import format_exit_summary, format_lab_status, format_report, format_spoken_report
 
 
 def _words(*events: e.Event) -> list[str]:
@@ -24,7 +24,7 @@ def test_unmeasured_values_are_labeled() -> None:
     assert "leaders    none" in words
     assert "acked      not verified" in words
     assert "history    unknown" in words
-    assert words[-1] == "exit       NOT CLEAN"
+    assert words[-1] == "shutdown   NOT CLEAN"
 
 
 def test_kept_lab_is_not_an_unclean_exit() -> None:
@@ -32,8 +32,17 @@ def test_kept_lab_is_not_an_unclean_exit() -> None:
     reporter.feed([opened()])
     assert (
         format_report({**reporter.build_report(), "kept": "1"}).splitlines()[-1]
-        == "exit       none: the lab is still running"
+        == "shutdown   none: the lab is still running"
     )
+
+
+def test_last_line_is_the_verdict_and_names_the_failed_checks():
+    reporter = Reporter()
+    failed = [light("election safety", "violated", 5, "two leaders"), light("linearizable", "violated", 6, "stale")]
+    reporter.feed([opened(), *failed, e.LabClosed(7, True, "over")])
+    report = {**reporter.build_report(), "exit_code": 1, "reason": ""}
+    assert format_report(report).splitlines()[-1] == "verdict    VIOLATION: election safety, linearizability"
+    assert format_spoken_report(report).splitlines()[-1] == "verdict: VIOLATION: election safety, linearizability"
 
 
 def test_report_of_a_passing_run() -> None:
@@ -60,7 +69,7 @@ def test_report_of_a_passing_run() -> None:
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",
         "invariants 0 violations in 12 checks",
-        "exit       clean",
+        "shutdown   clean",
     ]
 
 

@@ -1,0 +1,20 @@
+"""A live lab reports the same faults without effect as the simulator."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests.e2e.cli_process import faultline
+from tests.tui.cli.test_warnings import CASES, faults_without_effect
+
+pytestmark = pytest.mark.processes
+
+
+@pytest.mark.parametrize(("script", "expected"), CASES, ids=["no effect", "effect", "effect after a restart"])
+def test_faults_without_effect_are_warnings(runtime, script, expected):
+    arguments = ("live", "--headless", "-n", "3", "--for", "6s", "--json", "--script", "-")
+    done = faultline(runtime, *arguments, stdin=script.encode())
+    assert done.returncode == 0, done.stderr
+    assert faults_without_effect(json.loads(done.stdout)) == sorted(expected)

@@ -1,0 +1,73 @@
+"""Reports what a simulated run in `faultline debug` did with its script, with the same outcomes as `faultline sim`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from cluster.commands.script import ScriptLine
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND
+from cluster.sim.branch import RECORDED_STEPS_MAX, Branch
+from cluster.sim.run import Outcome, build_outcome
+from cluster.sim.run_policy import describe_implied_settings
+from cluster.sim.setup import STEPS_MAX, Setup
+from cluster.sim.stepped_run import SteppedRun
+from cluster.sweep.totals import SweepTotals
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.verdict import derive_verdict
+from cluster.telemetry.skips import FAULT_WITHOUT_EFFECT
+from tui.cli.script_report import script_rows, warning_rows
+
+
+def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> dict[str, Any]:
+    """Return the report of a run before the debugger traces it. Raise `UsageError` if the script is too long to trace.
+
+    `lines` are the lines of `setup.script`, with their numbers in the user's file.
+    """
+    if not setup.script:
+        return {"script": [], "notes": describe_implied_settings(setup), "warnings": []}
+    simulation = SteppedRun(setup)
+    simulation.advance(RECORDED_STEPS_MAX)
+    script = simulation.world.script_run
+    if not simulation.is_finished and script is not None and not script.is_finished:
+        raise UsageError(
+            f"the script is too long to debug: the limit of {RECORDED_STEPS_MAX:,} steps is reached after "
+            f"{simulation.world.now / SECOND:.0f} s; shorten it, or use faultline sim --script"
+        )
+    while not simulation.is_finished:
+        simulation.advance(STEPS_MAX)
+    return _report_outcome(build_outcome(simulation), lines)
+
+
+def report_branch(branch: Branch, lines: Sequence[ScriptLine]) -> dict[str, Any]:
+    """Return the `script`, `notes` and `warnings` fields of the JSON report."""
+    if branch.setup.script:
+        return _report_outcome(branch.outcome(), lines)
+    # The run may be unfinished, so an operation type can still succeed.
+    warnings = [warning for warning in branch.skips.list_warnings() if warning.code == FAULT_WITHOUT_EFFECT]
+    return {"script": [], "notes": describe_implied_settings(branch.setup), "warnings": msgspec.to_builtins(warnings)}
+
+
+def _report_outcome(outcome: Outcome, lines: Sequence[ScriptLine]) -> dict[str, Any]:
+    totals = SweepTotals(template=outcome.setup, script_results=[LineResult(line) for line in lines])
+    totals.add(outcome)
+    return {
+        "script": [line.document() for line in totals.script_results],
+        "notes": describe_implied_settings(outcome.setup),
+        "warnings": msgspec.to_builtins(totals.list_warnings()),
+    }
+
+
+def derive_script_exit_code(branch: Branch) -> int:
+    """Return the exit code that the results of the script's lines call for."""
+    return int(derive_verdict(branch.outcome().lines if branch.setup.script else (), violated=False).code)
+
+
+def format_notices(report: dict[str, Any]) -> list[str]:
+    """Return one line for each script line that did not succeed, and for each warning and note."""
+    unsuccessful = [entry for entry in report["script"] if not CommandOutcome(entry["outcome"]).succeeded]
+    return [f"{label}: {text}" for label, text in (*script_rows(unsuccessful), *warning_rows(report))]
