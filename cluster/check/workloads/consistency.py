@@ -1,51 +1,110 @@
-"""Transactional consistency models, and the anomalies that each one prohibits (Adya 1999; Cerone & Gotsman 2016).
+"""Transactional consistency models, and the anomalies that each one prohibits. The `txn` package defines the anomalies.
 
-A *cycle anomaly* is a cycle of dependencies between transactions. For example, G0 is a cycle in which each transaction
-overwrites a write of the previous one. The `txn` package defines all the anomalies in `CYCLES`.
+The names and the hierarchy are those of Elle 0.2.2, which follows Adya (1999), Bailis et al. (2013) and Cerone et al.
+(2015). As in Elle, some models are checked only in part: for example, `prefix` adds nothing to `read-atomic`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from difflib import get_close_matches
 from typing import NamedTuple
 
 from cluster.core.errors import UsageError
 
 DEFAULT_MODEL = "strict-serializable"
-# Cycle anomalies, most severe first. A model that prohibits one also prohibits those before it.
-CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2")
+MODELS_HINT = "read-uncommitted, read-committed, snapshot-isolation, serializable, or any other model of Elle"
 
 
 class Model(NamedTuple):
     """A consistency model.
 
     Attributes:
-        weakest_prohibited_cycle: The last entry of `CYCLES` that the model prohibits.
+        prohibited: The anomalies that the model prohibits. A cycle is named without its `-process` or `-realtime`.
         order: The additional order that transactions must respect, or "" for none. With "process", each client's
             transactions take effect in the order in which it ran them. With "realtime", a transaction takes effect
             after all those that completed before it began.
     """
 
-    weakest_prohibited_cycle: str
+    prohibited: frozenset[str]
     order: str = ""
 
-    def prohibits(self, cycle: str) -> bool:
-        return CYCLES.index(cycle) <= CYCLES.index(self.weakest_prohibited_cycle)
+
+class _Row(NamedTuple):
+    """A model's definition: the weaker models that it implies, and what it adds to them."""
+
+    implies: tuple[str, ...] = ()
+    prohibits: tuple[str, ...] = ()
+    order: str = ""
 
 
-MODELS = {
-    "read-uncommitted": Model("G0"),
-    "read-committed": Model("G1c"),
-    "snapshot-isolation": Model("G-nonadjacent"),
-    "strong-session-snapshot-isolation": Model("G-nonadjacent", "process"),
-    "strong-snapshot-isolation": Model("G-nonadjacent", "realtime"),
-    # Adya's PL-2.99 differs from serializability only for predicate reads, which these workloads do not have.
-    "repeatable-read": Model("G2"),
-    "serializable": Model("G2"),
-    "strong-session-serializable": Model("G2", "process"),
-    "strict-serializable": Model("G2", "realtime"),
+_HIERARCHY = {
+    "read-uncommitted": _Row((), ("G0",)),
+    "read-committed": _Row(
+        ("read-uncommitted",), ("G1a", "G1b", "G1c", "future-read", "incompatible-order", "reordered-appends")
+    ),
+    "monotonic-atomic-view": _Row(("read-committed",)),
+    "monotonic-snapshot-read": _Row(("read-committed",)),
+    "monotonic-view": _Row(("read-committed",)),
+    "cursor-stability": _Row(("read-committed",), ("lost-update",)),
+    "read-atomic": _Row(("monotonic-atomic-view",), ("internal", "non-repeatable-read")),
+    "causal-cerone": _Row(("read-atomic",)),
+    "prefix": _Row(("causal-cerone",)),
+    "update-atomic": _Row(("read-atomic",), ("lost-update",)),
+    "parallel-snapshot-isolation": _Row(("causal-cerone", "update-atomic")),
+    # A non-repeatable read is a G-single cycle, even if the history does not show the order of the two values.
+    "consistent-view": _Row(("cursor-stability", "monotonic-view"), ("G-single", "non-repeatable-read")),
+    "forward-consistent-view": _Row(("consistent-view",)),
+    "update-serializable": _Row(("forward-consistent-view",)),
+    "repeatable-read": _Row(
+        ("cursor-stability", "monotonic-atomic-view"), ("G-single", "G-nonadjacent", "G2", "non-repeatable-read")
+    ),
+    "snapshot-isolation": _Row(
+        ("forward-consistent-view", "monotonic-snapshot-read", "parallel-snapshot-isolation", "prefix"),
+        ("G-nonadjacent",),
+    ),
+    "serializable": _Row(("repeatable-read", "snapshot-isolation", "update-serializable")),
+    "strong-session-read-uncommitted": _Row(("read-uncommitted",), order="process"),
+    "strong-session-read-committed": _Row(("read-committed",), order="process"),
+    "strong-session-snapshot-isolation": _Row(("snapshot-isolation",), order="process"),
+    "strong-session-serializable": _Row(("serializable",), order="process"),
+    "strong-read-uncommitted": _Row(("read-uncommitted",), order="realtime"),
+    "strong-read-committed": _Row(("read-committed",), order="realtime"),
+    "strong-snapshot-isolation": _Row(("snapshot-isolation",), order="realtime"),
+    "strict-serializable": _Row(("serializable",), order="realtime"),
+    # Elle accepts these names, but prohibits no anomaly for them.
+    **dict.fromkeys(("view-serializable", "session-serializable", "1sr", "linearizable", "sequential"), _Row()),
+    **dict.fromkeys(("causal", "pram", "writes-follow-reads", "read-your-writes"), _Row()),
+    **dict.fromkeys(("monotonic-reads", "monotonic-writes"), _Row()),
 }
-_ALIASES = {"strong-serializable": "strict-serializable"}
+_ALIASES = {
+    "conflict-serializable": "serializable",
+    "strong-serializable": "strict-serializable",
+    "pl-1": "read-uncommitted",
+    "pl-2": "read-committed",
+    "pl-2l": "monotonic-view",
+    "pl-2+": "consistent-view",
+    "pl-2.99": "repeatable-read",
+    "pl-3": "serializable",
+    "pl-3u": "update-serializable",
+    "pl-cs": "cursor-stability",
+    "pl-fcv": "forward-consistent-view",
+    "pl-msr": "monotonic-snapshot-read",
+    "pl-si": "snapshot-isolation",
+    "pl-ss": "strict-serializable",
+    "strong-session-pl-1": "strong-session-read-uncommitted",
+    "strong-session-pl-2": "strong-session-read-committed",
+    "strong-pl-1": "strong-read-uncommitted",
+    "strong-pl-2": "strong-read-committed",
+}
+
+
+def _collect_prohibited(name: str) -> frozenset[str]:
+    row = _HIERARCHY[name]
+    return frozenset(row.prohibits).union(*map(_collect_prohibited, row.implies))
+
+
+MODELS = {name: Model(_collect_prohibited(name), row.order) for name, row in _HIERARCHY.items()}
 
 
 def parse_consistency(text: str) -> tuple[str, ...]:
@@ -60,6 +119,8 @@ def resolve_models(names: Iterable[str]) -> tuple[str, ...]:
         name = written.strip().removeprefix(":").lower().replace("_", "-")
         name = _ALIASES.get(name, name)
         if name not in MODELS:
-            raise UsageError(f"unknown consistency model {written.strip()[:40]!r} (choose from {', '.join(MODELS)})")
+            close = get_close_matches(name[:40], MODELS, n=1, cutoff=0.8)
+            advice = f"did you mean {close[0]}?" if close else f"choose {MODELS_HINT}"
+            raise UsageError(f"unknown consistency model {written.strip()[:40]!r} ({advice})")
         models.append(name)
     return tuple(dict.fromkeys(models)) or (DEFAULT_MODEL,)

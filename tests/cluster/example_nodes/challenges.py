@@ -95,11 +95,8 @@ CHALLENGES = {
     "6a-single-node-transactions": Challenge(
         _TXN.format(1, "read-uncommitted"),
         "available_txn.py",
-        Bug(
-            "writes.get(key, registers.get(key, [None, None])[1])",
-            "registers.get(key, [None, None])[1]",
-            "txn-rw-register",
-        ),
+        # A missing key reads as 0, which no transaction wrote.
+        Bug("[None, None]", "[None, 0]", "txn-rw-register"),
     ),
     "6b-read-uncommitted-transactions": Challenge(
         _TXN.format(2, "read-uncommitted") + " --nemesis partition",

@@ -2,22 +2,20 @@
 
 The checker builds a *dependency graph*, in which an edge means that one transaction must precede another. A cycle in
 that graph is an anomaly, of a type such as `G1c` or `G-single` (see the package docstring). The anomalies that are not
-cycles are listed here.
-
-Prohibited by every model:
-- `internal`: a read contradicts its transaction's own writes.
+cycles are:
 - `never-written`: a read returns a value that no transaction wrote.
 - `duplicate`: a list contains an element twice.
 - `incompatible-order`: of two reads of a list, neither is a prefix of the other.
 - `reordered-appends`: a list has the appends of one transaction in the wrong order.
-
-Prohibited by read committed and stronger models:
-- `G1a`: a read returns a write of a failed transaction.
+- `internal`: a read contradicts its transaction's earlier writes.
+- `future-read`: a read returns a value that its own transaction writes later.
+- `G1a`: a read returns a write of a failed transaction. This includes Elle's `dirty-update`.
 - `G1b`: a read returns a write that was not its transaction's last write to the key.
+- `lost-update`: two transactions read the same value of a key, and both then write the key.
+- `non-repeatable-read`: another transaction changes a key between two reads. Elle counts this as `internal`.
+- `no-valid-order`: the graph has no cycle, but every order of the unordered writes would create one.
 
-Prohibited by snapshot isolation and stronger models:
-- `lost-update`: two transactions read the same value of a key, and both write the key.
-- `non-repeatable-read`: a transaction reads two values of a register without writing it.
+Elle's `cyclic-versions` is a `G0` cycle here.
 """
 
 from __future__ import annotations
@@ -26,27 +24,26 @@ from collections.abc import Hashable, Sequence
 
 import msgspec
 
-from cluster.check.workloads.consistency import CYCLES, MODELS, Model, resolve_models
+from cluster.check.workloads.consistency import MODELS, Model, resolve_models
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, AnomalyLog, Reason, Result, build_result
+from cluster.check.workloads.result import Anomaly, AnomalyLog, Basis, Reason, Result, build_result
 from cluster.check.workloads.txn.cycles import find_cycles
 from cluster.check.workloads.txn.graph import Graph
 from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
 from cluster.check.workloads.txn.rw_register import add_realtime_overwrites, analyze_register, observed_values
-from cluster.check.workloads.txn.schedule import search_finds_schedule
+from cluster.check.workloads.txn.schedule import SearchOutcome, search_for_schedule
+from cluster.check.workloads.txn.shrinking import shrink_history
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# A consistency `Model` lists only cycle types as prohibited, so this table maps each anomaly to a cycle type. For
-# example, G1a maps to G1c: a model that prohibits G1c also prohibits G1a.
-# Every model prohibits the anomalies that are not in the table.
-_CYCLE_TYPE_BY_ANOMALY = {
-    "G1a": "G1c",
-    "G1b": "G1c",
-    "lost-update": "G-single",
-    "non-repeatable-read": "G-single",
-    **{f"{cycle}{suffix}": cycle for cycle in CYCLES for suffix in ("", "-process", "-realtime")},
-}
+# These are wrong data under any model, including those for which Elle prohibits nothing.
+_ALWAYS_PROHIBITED = ("never-written", "duplicate")
+# The first anomaly is the headline of a report, so causes precede the cycles that they lead to.
+_REPORT_ORDER = (
+    *_ALWAYS_PROHIBITED,
+    *("incompatible-order", "reordered-appends", "internal", "future-read", "G0", "G1a", "G1b", "G1c"),
+    *("lost-update", "non-repeatable-read", "G-single", "G-nonadjacent", "G2"),
+)
 
 
 def check_list_append(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
@@ -59,9 +56,8 @@ def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str
     return _Checker(operations, resolve_models(consistency), is_list_append=False).check()
 
 
-def _cycle_type_of(anomaly: Anomaly) -> str:
-    """Return the cycle type that a model must list in order to prohibit `anomaly`."""
-    return _CYCLE_TYPE_BY_ANOMALY.get(anomaly.name, CYCLES[0])
+def _base_name(anomaly: Anomaly) -> str:
+    return anomaly.name.removesuffix("-process").removesuffix("-realtime")
 
 
 class _Checker:
@@ -75,28 +71,58 @@ class _Checker:
         self._unordered_writes: dict[Hashable, UnorderedWrites] = {}
 
     def check(self) -> Result:
-        found = self._analyze_keys() + find_cycles(self._graph, "")
-        prohibited = _select_prohibited(found, self._models)
-        for order in ("process", "realtime"):
-            models = [model for model in self._models if model.order == order]
-            # A cycle without these edges is stronger evidence, and would be found again.
-            if models and not any(anomaly.cycle for anomaly in prohibited):
-                self._add_order_edges(order)
-                prohibited += _select_prohibited(find_cycles(self._graph, order), models)
-        prohibited.sort(key=lambda anomaly: CYCLES.index(_cycle_type_of(anomaly)))
+        found = self._analyze_keys()
+        unproven_cycles: list[Anomaly] = []
+        if any(anomaly.name == "incompatible-order" for anomaly in found):
+            # Once lists have forked, an append that a read lacks may be in another fork instead of being later. Elle
+            # still assumes that it is later, so the cycles that need this assumption become warnings.
+            unproven_cycles = self._find_cycles()[1]
+            self._graph.remove_edges(Basis.NOT_IN_LIST)
+        cycles, prohibited_cycles = self._find_cycles()
+        prohibited = _select_prohibited(found, self._models) + prohibited_cycles
+        prohibited.sort(key=lambda anomaly: _REPORT_ORDER.index(_base_name(anomaly)))
+        permitted = {anomaly.name for anomaly in found + cycles} - {anomaly.name for anomaly in prohibited}
+
+        reason = None
+        warnings = [
+            Anomaly("unchecked-model", (), {"model": name}) for name in self._model_names if not MODELS[name].prohibited
+        ]
+        if not prohibited:
+            warnings += [Anomaly("unproven-cycle", each.operations, {"cycle": each.name}) for each in unproven_cycles]
+            reason = self._find_inconclusive_reason(permitted)
+        for name in self._model_names:
+            if not prohibited and reason is None:
+                self._check_write_order(name, prohibited, warnings)
+
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
             "keys": len(self._keys),
         }
-        result = build_result(prohibited, None if prohibited else self._find_inconclusive_reason(), metrics)
-        permitted = {anomaly.name for anomaly in found} - {anomaly.name for anomaly in prohibited}
-        return msgspec.structs.replace(result, consistency=self._model_names, permitted=tuple(sorted(permitted)))
+        return msgspec.structs.replace(
+            build_result(prohibited, reason, metrics),
+            consistency=self._model_names,
+            permitted=tuple(sorted(permitted)),
+            warnings=tuple(warnings),
+        )
+
+    def _find_cycles(self) -> tuple[list[Anomaly], list[Anomaly]]:
+        """Return the cycles that need no process or real-time order, and the cycles that the models prohibit."""
+        cycles = find_cycles(self._graph, "")
+        prohibited = _select_prohibited(cycles, self._models)
+        for order in ("process", "realtime"):
+            models = [model for model in self._models if model.order == order]
+            # A cycle without these edges is stronger evidence, and would be found again.
+            if models and not prohibited:
+                self._add_order_edges(order)
+                prohibited = _select_prohibited(find_cycles(self._graph, order), models)
+        return cycles, prohibited
 
     def _analyze_keys(self) -> list[Anomaly]:
         """Add the edges that the reads and writes imply to the graph, and return the anomalies that are not cycles."""
         keys = [history for history in self._keys if not history.has_repeated_write]
-        # Under read uncommitted, reading a write does not prove that its transaction committed.
-        if any(model.prohibits("G1c") for model in self._models):
+        # Under read uncommitted, reading a write does not prove that its transaction committed. An append that is in a
+        # list has its place in the order of writes regardless.
+        if self._has_lists or any("G1a" in model.prohibited for model in self._models):
             observed = observed_elements if self._has_lists else observed_values
             for history in keys:
                 for value in observed(history):
@@ -123,7 +149,7 @@ class _Checker:
         for key, writes in self._unordered_writes.items():
             add_realtime_overwrites(key, writes, self._graph)
 
-    def _find_inconclusive_reason(self) -> Reason | None:
+    def _find_inconclusive_reason(self, permitted: set[str]) -> Reason | None:
         """Return the reason why a history without anomalies is not known to be valid, if there is one."""
         if any(history.has_repeated_write for history in self._keys):
             return Reason.REPEATED_WRITES
@@ -131,27 +157,46 @@ class _Checker:
             return Reason.NO_READ
         if not any(transaction.is_committed and transaction.writes for transaction in self._transactions):
             return Reason.NO_WRITE
-        return None if all(map(self._try_to_order_writes, self._models)) else Reason.UNORDERED_WRITES
+        # An anomaly that the models permit, such as a dirty read, also shows that transactions interacted.
+        return None if self._graph.has_dependencies() or permitted else Reason.NO_DEPENDENCY
 
-    def _try_to_order_writes(self, model: Model) -> bool:
-        """Search for an order of the writes that satisfies `model`, since the reads may leave some writes unordered.
+    def _check_write_order(self, model_name: str, prohibited: list[Anomaly], warnings: list[Anomaly]) -> None:
+        """Add an anomaly if no order of the writes satisfies the model, or a warning if that remains open."""
 
-        Return whether one was found. False does not prove that there is none.
-        """
-        is_snapshot = not model.prohibits("G2")
+        def has_no_order(operations: list[Operation]) -> bool:
+            checker = _Checker(operations, (model_name,), is_list_append=self._has_lists)
+            checker._analyze_keys()
+            return checker._try_to_order_writes(MODELS[model_name]) is SearchOutcome.IMPOSSIBLE
+
+        outcome = self._try_to_order_writes(MODELS[model_name])
+        if outcome is SearchOutcome.IMPOSSIBLE:
+            witness = shrink_history(self._transactions, has_no_order, has_lists=self._has_lists)
+            prohibited.append(Anomaly("no-valid-order", witness, {"model": model_name}))
+        elif outcome is SearchOutcome.LIMIT_REACHED:
+            warnings.append(Anomaly("write-order-unchecked", (), {"model": model_name}))
+
+    def _try_to_order_writes(self, model: Model) -> SearchOutcome:
+        """Search for an order of the writes that satisfies `model`, since the reads may leave some writes unordered."""
+        # The search knows only two kinds of execution: snapshot isolation and serial.
+        if "G-nonadjacent" not in model.prohibited:
+            return SearchOutcome.FOUND
+        is_snapshot = "G2" not in model.prohibited
         # In these cases any topological order of the graph will do, because no read depends on the choice.
-        if not self._unordered_writes or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):
-            return True
+        if not self._unordered_writes or (self._has_lists and not is_snapshot):
+            return SearchOutcome.FOUND
         # A schedule for a stricter model is also one for this model, and real time narrows the search the most.
         self._add_order_edges("realtime")
+        self._add_order_edges(model.order)
         attempts = dict.fromkeys([("realtime", False), ("realtime", is_snapshot), (model.order, is_snapshot)])
-        return any(
-            search_finds_schedule(
+        for order, has_snapshots in attempts:
+            outcome = search_for_schedule(
                 self._graph, self._unordered_writes.values(), order, is_snapshot_isolation=has_snapshots
             )
-            for order, has_snapshots in attempts
-        )
+            if outcome is SearchOutcome.FOUND:
+                break
+        return outcome
 
 
 def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
-    return [anomaly for anomaly in anomalies if any(model.prohibits(_cycle_type_of(anomaly)) for model in models)]
+    names = set(_ALWAYS_PROHIBITED).union(*(model.prohibited for model in models))
+    return [anomaly for anomaly in anomalies if _base_name(anomaly) in names]

@@ -9,14 +9,14 @@ Each class has an automaton that restricts the sequence of edges. The search exp
 *product* of the graph and an automaton, which consists of (graph node, automaton state) *pairs*. A graph node is a
 transaction or a *junction*, an auxiliary node that reduces the number of edges (see `graph`).
 
-The search for a short example has a work limit. The limit never hides a cycle. At worst, the example is longer, or a
-G-single cycle is reported as G-nonadjacent.
+The search for a short example has a work limit. The limit never hides a cycle. At worst, the example is longer.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator, Sequence
+from graphlib import TopologicalSorter
 from itertools import pairwise
 
 from cluster.check.workloads.result import Anomaly, Dependency
@@ -44,6 +44,7 @@ from cluster.check.workloads.values import value_of
 # size, and all components share `_VISITS_RESERVE`.
 _VISITS_PER_NODE = 8
 _VISITS_RESERVE = 1_000_000
+_STARTS_PER_PASS = 8_192  # limits the memory of `_find_single_start` to 1 KiB per pair
 
 Pair = int  # a graph node and an automaton state, encoded as `2 * node + state`
 
@@ -94,8 +95,11 @@ class _CycleSearch:
             product = cyclic
         cycle = self._find_shortest_cycle(product, automaton)
         if automaton is G_NONADJACENT and count_anti_dependencies(cycle) > 1:
-            self._visits_left = max(self._visits_left, 0) + _VISITS_PER_NODE * len(nodes)
-            return self._find_shortest_cycle(self._build_product(_nodes_of(product), G_SINGLE), G_SINGLE) or cycle
+            product = self._build_product(_nodes_of(product), G_SINGLE)
+            start = self._find_single_start(product)
+            if start is not None:
+                self._visits_left = max(self._visits_left, 0) + _VISITS_PER_NODE * len(nodes)
+                return self._find_shortest_cycle({start: product[start], **product}, G_SINGLE)
         return cycle
 
     def _build_product(self, nodes: list[int], automaton: Automaton) -> Successors:
@@ -114,9 +118,28 @@ class _CycleSearch:
                 ]
         return product
 
+    def _find_single_start(self, product: Successors) -> Pair | None:
+        """Return the start of a G-single cycle, if there is one, given a product with `G_SINGLE` that is acyclic."""
+        # Some models prohibit G-single and permit G-nonadjacent, so this search must have no work limit. It follows
+        # many starts at once, as the bits of an integer.
+        order = list(TopologicalSorter(product).static_order())[::-1]
+        starts = [pair for pair in order if pair % 2 == 0 and pair // 2 < self._first_junction]
+        for first in range(0, len(starts), _STARTS_PER_PASS):
+            bits = {start: bit for bit, start in enumerate(starts[first : first + _STARTS_PER_PASS])}
+            reached_from = {start: 1 << bit for start, bit in bits.items()}
+            for pair in order:
+                sources = reached_from.pop(pair, 0)
+                if not sources:
+                    continue
+                if pair - 1 in bits and sources >> bits[pair - 1] & 1:
+                    return pair - 1
+                for target in product[pair]:
+                    reached_from[target] = reached_from.get(target, 0) | sources
+        return None
+
     def _find_shortest_cycle(self, product: Successors, automaton: Automaton) -> list[CycleEdge]:
-        """Return the shortest cycle that `automaton` accepts and that is found within the work limit, or []."""
-        # Search from each transaction in turn. The result can be empty only for `G_SINGLE`.
+        """Return the shortest cycle that `automaton` accepts and that is found within the work limit."""
+        # Search from each transaction in turn. The first one is always tried, and must be on a cycle.
         starts = deque(pair for pair in product if pair % 2 == 0 and pair // 2 < self._first_junction)
         tried: set[int] = set()
         best: list[CycleEdge] = []

@@ -72,6 +72,13 @@ class Graph:
         if source != target:
             self.edges[source].append((target, kind, label))
 
+    def remove_edges(self, basis: Basis) -> None:
+        for edges in self.edges:
+            edges[:] = [(target, kind, label) for target, kind, label in edges if not label or label.basis is not basis]
+
+    def has_dependencies(self) -> bool:
+        return any(self.edges[: len(self.transactions)])
+
     def add_junction(self, targets: Sequence[int], kind: int) -> int:
         """Add a junction with an edge of `kind` to each of `targets`, and return its node number."""
         self.edges.append([(target, kind, None) for target in targets])
@@ -98,11 +105,18 @@ class Graph:
                 updaters.append(reader)
             else:
                 self.add_edge(reader.node, junction, RW, label)
-        # Two or more readers that also write the key get no edges. They form a lost update, which is reported
-        # separately. Every model that prohibits cycles with rw dependencies also prohibits lost updates.
-        if len(updaters) == 1:  # it bypasses the junction, which leads back to it
-            for node in nodes:
-                self.add_edge(updaters[0].node, node, RW, label)
+        if not updaters or len(nodes) == 1:
+            return
+        # A reader that is also a writer must bypass the junction, which leads back to it. It gets one edge to the
+        # writers that did not read the value, one to the updaters after it, and one to the updaters before it.
+        for updater in updaters:
+            del nodes[updater.node]
+        junction = self.add_junction(list(nodes), RW)
+        for updater in updaters:
+            self.add_edge(updater.node, junction, RW, label)
+        for ordered in (updaters, updaters[::-1]):
+            for updater, rest in zip(ordered, self.add_suffix_junctions(ordered[1:], RW), strict=False):
+                self.add_edge(updater.node, rest, RW, label)
 
     def add_process_order(self) -> None:
         """Order each acknowledged transaction before the later ones of its process."""

@@ -13,14 +13,14 @@ Transaction B depends on transaction A in one of three ways:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable
 from itertools import pairwise
 from typing import Any
 
 from cluster.check.workloads.result import AnomalyLog, Basis
 from cluster.check.workloads.txn.graph import RW, WR, WW, EdgeLabel, Graph
 from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
-from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
+from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_updates, check_origin
 from cluster.check.workloads.values import value_of
 
 
@@ -34,22 +34,19 @@ def analyze_list(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unordere
     if not history.reads:
         return UnorderedWrites(history.committed_writers(), {})
     longest = max(history.reads, key=lambda read: len(read.value))
-    has_order = _check_elements(history, longest, log)
+    has_duplicates = _check_elements(history, longest, log)
+    readers_by_length: dict[int, list[Transaction]] = {}
     for read in history.reads:
-        if read.value != longest.value[: len(read.value)]:
-            has_order = False
+        is_prefix = read.value == longest.value[: len(read.value)]
+        if not is_prefix:
             _report_incompatible(history.key, read, longest, log)
             _check_elements(history, read, log)
-
-    readers_by_length: dict[int, list[Transaction]] = {}
-    for read in _external_reads(history, log):
-        if _add_read_dependency(history, read, graph, log):
+        if _add_read_dependency(history, read, graph, log) and is_prefix:
             readers_by_length.setdefault(len(read.value), []).append(read.reader)
-    if not has_order:
+    _check_own_appends(history, log)
+    check_lost_updates(history, _to_json, log)
+    if has_duplicates:
         return UnorderedWrites([], {})
-    for length, readers in readers_by_length.items():
-        if sum(history.key in reader.writes for reader in readers) > 1:
-            check_lost_update(history.key, _to_json(longest.value[:length]), readers, log)
     _add_observed_order(history, longest, readers_by_length, graph)
     unobserved = _add_unobserved_order(history, longest, readers_by_length.get(len(longest.value), []), graph)
     return UnorderedWrites(unobserved, {})
@@ -62,14 +59,14 @@ def _to_json(elements: Iterable[Hashable]) -> list[Any]:
 def _check_elements(history: KeyHistory, read: Read, log: AnomalyLog) -> bool:
     """Report the elements of a read that are duplicated, reordered, never written, or from a failed transaction.
 
-    Return whether the read still gives a usable order of the appends: it has no duplicated or reordered elements.
+    Return whether the read has duplicates, in which case it gives no usable order of the appends.
     """
     key = history.key
     reader = read.reader.operation
     if len(set(read.value)) < len(read.value):
         element = Counter(read.value).most_common(1)[0][0]
         log.add_once(key, "duplicate", reader, key=value_of(key), element=value_of(element))
-        return False
+        return True
     appends_seen: dict[Transaction, int] = {}
     for element in read.value:
         writer = check_origin(history, element, read.reader, log)
@@ -81,8 +78,7 @@ def _check_elements(history: KeyHistory, read: Read, log: AnomalyLog) -> bool:
         if element != expected:
             details = {"key": value_of(key), "element": value_of(element), "missing": value_of(expected)}
             log.add_once(key, "reordered-appends", writer.operation, reader, **details)
-            return False
-    return True
+    return False
 
 
 def _report_incompatible(key: Hashable, read: Read, longest: Read, log: AnomalyLog) -> None:
@@ -92,27 +88,29 @@ def _report_incompatible(key: Hashable, read: Read, longest: Read, log: AnomalyL
     log.add_once(key, "incompatible-order", read.reader.operation, longest.reader.operation, **details)
 
 
-def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
-    """Yield the reads that happened before their own transaction appended to the key.
-
-    Report the anomaly `internal` if a read contradicts its transaction's own appends.
-    """
-    reported = None
+def _check_own_appends(history: KeyHistory, log: AnomalyLog) -> None:
+    """Report the anomalies within a transaction: `future-read`, `internal` and `non-repeatable-read`."""
+    key = history.key
+    previous: Read | None = None
     for read in history.reads:
-        if read.reader is reported:
-            continue
-        appends = read.reader.writes.get(history.key)
-        if appends is None:
-            yield read
-            continue
+        reader = read.reader
+        appends = reader.writes.get(key, [])
         earlier = tuple(appends[: read.prior_write_count])
-        prefix = read.value[: max(0, len(read.value) - len(earlier))]
-        if prefix + earlier != read.value or any(history.writers.get(element) is read.reader for element in prefix):
-            details = {"key": value_of(history.key), "value": _to_json(read.value), "own_writes": _to_json(earlier)}
-            log.add("internal", read.reader.operation, **details)
-            reported = read.reader
-        elif not earlier:
-            yield read
+        later = set(appends[read.prior_write_count :])
+        if later and not later.isdisjoint(read.value):
+            element = next(element for element in read.value if element in later)
+            log.add_once((key, reader), "future-read", reader.operation, key=value_of(key), element=value_of(element))
+            continue
+        if earlier and read.value[-len(earlier) :] != earlier:
+            details = {"key": value_of(key), "value": _to_json(read.value), "own_writes": _to_json(earlier)}
+            log.add_once((key, reader), "internal", reader.operation, **details)
+            continue
+        if previous is not None and previous.reader is reader:
+            expected = previous.value + earlier[previous.prior_write_count :]
+            if read.value != expected:
+                values = [_to_json(previous.value), _to_json(read.value)]
+                log.add("non-repeatable-read", reader.operation, key=value_of(key), values=values)
+        previous = read
 
 
 def _add_read_dependency(history: KeyHistory, read: Read, graph: Graph, log: AnomalyLog) -> bool:
@@ -166,9 +164,10 @@ def _add_unobserved_order(
     writers = [writer for writer in history.committed_writers() if writer.writes[key][-1] not in observed]
     # These writers come after the writer of the longest read's last element, and after `readers`.
     for _, element, last_writer in _committed_appends(history, longest)[-1:]:
-        label = EdgeLabel(key, element, None, Basis.NOT_IN_LIST, longest.reader)
-        for writer in writers:
-            graph.add_edge(last_writer.node, writer.node, WW, label)
+        for missing, writer in history.writers.items():
+            if writer.is_committed and missing not in observed:
+                label = EdgeLabel(key, element, missing, Basis.NOT_IN_LIST, longest.reader)
+                graph.add_edge(last_writer.node, writer.node, WW, label)
     last_element = longest.value[-1] if longest.value else None
     graph.add_anti_dependencies(readers, writers, EdgeLabel(key, last_element, None, Basis.NOT_IN_LIST))
     return writers

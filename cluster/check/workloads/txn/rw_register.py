@@ -19,11 +19,11 @@ from collections.abc import Hashable, Iterable, Iterator
 from cluster.check.workloads.result import AnomalyLog, Basis
 from cluster.check.workloads.txn.graph import RW_REALTIME, WR, WW, EdgeLabel, Graph
 from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
-from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
+from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_updates, check_origin
 from cluster.check.workloads.values import value_of
 
 # The most edges that `add_realtime_overwrites` adds from one reader directly to writers. The limit keeps the graph
-# linear in size. If an edge is omitted, an invalid history may be reported as `unknown`, but never as `valid`.
+# linear in size. If an edge is omitted, only the search for a schedule can notice the anomaly.
 _DIRECT_EDGES_MAX = 8
 
 
@@ -40,20 +40,25 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
     """
     key = history.key
     readers: dict[Transaction | None, list[Transaction]] = {}
-    for read in _external_reads(history, log):
+    for read in _check_own_writes(history, log):
         if read.value is None:
-            readers.setdefault(None, []).append(read.reader)
+            if not read.prior_write_count:
+                readers.setdefault(None, []).append(read.reader)
             continue
         writer = check_origin(history, read.value, read.reader, log)
-        if writer is not None and writer.is_committed:
+        if writer is None:
+            continue
+        is_final = check_final_write(key, read.value, writer, read.reader, log)
+        if writer.is_committed:
             graph.add_edge(writer.node, read.reader.node, WR, EdgeLabel(key, read.value, read.value))
-            if check_final_write(key, read.value, writer, read.reader, log):
+            # A read after the transaction's own write does not show which version the transaction overwrote.
+            if is_final and not read.prior_write_count:
                 readers.setdefault(writer, []).append(read.reader)
+    check_lost_updates(history, value_of, log)
 
     writers = history.committed_writers()
     for writer, its_readers in readers.items():
         value = None if writer is None else writer.writes[key][-1]
-        check_lost_update(key, value_of(value), its_readers, log)
         if writer is None:
             graph.add_anti_dependencies(its_readers, writers, EdgeLabel(key, None, None, Basis.INITIAL))
             continue
@@ -65,29 +70,32 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
     return UnorderedWrites(writers, readers)
 
 
-def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
-    """Yield the reads that a transaction made before it wrote the key, without immediate repeats of a value.
+def _check_own_writes(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
+    """Report the anomalies within a transaction: `future-read`, `internal` and `non-repeatable-read`.
 
-    Also report the anomalies within a transaction: `non-repeatable-read` if two such reads differ, and `internal` if a
-    read contradicts the transaction's own writes.
+    Yield the reads that did not return a write of their own transaction, without immediate repeats of a value.
     """
     key = history.key
     previous: Read | None = None
     for read in history.reads:
         reader = read.reader
-        if read.prior_write_count or history.writers.get(read.value) is reader:
-            latest = [reader.writes[key][read.prior_write_count - 1]] if read.prior_write_count else []
-            if latest != [read.value]:
-                details = {"value": value_of(read.value), "own_writes": [value_of(value) for value in latest]}
-                log.add_once((key, reader), "internal", reader.operation, key=value_of(key), **details)
-            continue
-        if previous is not None and previous.reader is reader:
+        is_own_value = history.writers.get(read.value) is reader
+        if is_own_value and reader.writes[key].index(read.value) >= read.prior_write_count:
+            details = {"key": value_of(key), "element": value_of(read.value)}
+            log.add_once((key, reader), "future-read", reader.operation, **details)
+        elif read.prior_write_count:
+            latest = reader.writes[key][read.prior_write_count - 1]
+            if latest != read.value:
+                details = {"key": value_of(key), "value": value_of(read.value), "own_writes": [value_of(latest)]}
+                log.add_once((key, reader), "internal", reader.operation, **details)
+        elif previous is not None and previous.reader is reader:
             if previous.value == read.value:
                 continue
             values = [value_of(previous.value), value_of(read.value)]
             log.add("non-repeatable-read", reader.operation, key=value_of(key), values=values)
-        previous = read
-        yield read
+        if not is_own_value:
+            previous = read
+            yield read
 
 
 def add_realtime_overwrites(key: Hashable, writes: UnorderedWrites, graph: Graph) -> None:

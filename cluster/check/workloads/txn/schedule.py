@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable
+from enum import Enum, auto
 from hashlib import blake2b
 from typing import NamedTuple
 
@@ -29,10 +30,16 @@ _WORK_PER_EVENT = 20
 _WORK_RESERVE = 1_000_000
 
 
-def search_finds_schedule(
+class SearchOutcome(Enum):
+    FOUND = auto()
+    IMPOSSIBLE = auto()  # every order was tried
+    LIMIT_REACHED = auto()
+
+
+def search_for_schedule(
     graph: Graph, unordered_writes: Iterable[UnorderedWrites], time_order: str, *, is_snapshot_isolation: bool
-) -> bool:
-    """Return whether a schedule was found. False does not prove that there is none.
+) -> SearchOutcome:
+    """Search for a schedule, within the work limit.
 
     Args:
         unordered_writes: For each key, the writes whose order is not fully known. The search has to choose it.
@@ -40,7 +47,7 @@ def search_finds_schedule(
     """
     events = _Events(graph, time_order, is_snapshot_isolation)
     if any(find_cyclic_components(dict(enumerate(events.successors)))):
-        return False
+        return SearchOutcome.IMPOSSIBLE
     for writes in unordered_writes:
         events.add_key(writes)
     return _Search(events).run()
@@ -138,7 +145,7 @@ class _Search:
         self._dead_ends: set[int] = set()
         self._work_left = _WORK_RESERVE + _WORK_PER_EVENT * count
 
-    def run(self) -> bool:
+    def run(self) -> SearchOutcome:
         undone_index: int | None = None  # after backtracking, the undone event's index in `_ready`
         while self._ready and self._work_left > 0:
             index = self._choose_next_event(undone_index)
@@ -149,8 +156,8 @@ class _Search:
                 self._dead_ends.add(self._fingerprint)
                 undone_index = self._undo()
             else:
-                return False
-        return not self._ready
+                return SearchOutcome.IMPOSSIBLE
+        return SearchOutcome.LIMIT_REACHED if self._ready else SearchOutcome.FOUND
 
     def _priority(self, event: int) -> tuple[bool, int, int]:
         return self._is_safe_to_run_first(event), -self._events.estimated_positions[event], event

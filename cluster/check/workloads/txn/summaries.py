@@ -1,4 +1,4 @@
-"""The one-line summary of each transaction anomaly that is not a cycle, as a template for `Anomaly.details`."""
+"""The one-line summary of each transaction anomaly or warning that is not a cycle, as a template for its details."""
 
 from __future__ import annotations
 
@@ -13,4 +13,10 @@ TRANSACTION_TEMPLATES = {
     "G1b": "intermediate read: {element} was read from key {key}, but its writer later wrote {final}",
     "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
     "non-repeatable-read": "another transaction changed key {key} between two reads of one transaction: {values}",
+    "no-valid-order": "no order of these transactions explains their reads under model {model}",
+    "unproven-cycle": "Elle reports {cycle} for these transactions, but the lists have forked, "
+    "so the order of their appends is not known",
+    "unchecked-model": "isolation was not checked for model {model}, because Elle defines no anomalies for it",
+    "write-order-unchecked": "the search for an order of the writes that satisfies model {model} reached its limit; "
+    "use fewer clients, or read each key before writing it",
 }

@@ -20,6 +20,7 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
 
     Attributes:
         node: The transaction's index in the history, which also numbers its node in the dependency graph.
+        steps: The steps of the result if the transaction was acknowledged, and otherwise those of the request.
         writes: The values written to each key, in order.
         is_committed: True for an acknowledged transaction. A later analysis also sets it for a transaction with an
             unknown outcome, if an acknowledged transaction read its writes.
@@ -27,6 +28,7 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
 
     node: int
     operation: Operation
+    steps: Sequence[Any]
     writes: dict[Hashable, list[Hashable]]
     is_committed: bool
 
@@ -68,9 +70,10 @@ def parse_transactions(operations: Sequence[Operation], write_name: str) -> tupl
     transactions = []
     keys: dict[Hashable, KeyHistory] = {}
     for node, operation in enumerate(operations):
-        transaction = Transaction(node, operation, {}, operation.outcome == "ok")
+        steps = _validate_steps(operation, write_name)
+        transaction = Transaction(node, operation, steps, {}, operation.outcome == "ok")
         transactions.append(transaction)
-        for name, written_key, value in _validate_steps(operation, write_name):
+        for name, written_key, value in steps:
             key = identify(written_key)
             history = keys.get(key)
             if history is None:
@@ -88,17 +91,24 @@ def parse_transactions(operations: Sequence[Operation], write_name: str) -> tupl
 
 def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
     """Return the steps of the result if the transaction was acknowledged, and otherwise those of the request."""
-    request = operation.value
+    request = _pad_steps(operation.value)
     if not is_array(request) or not all(_is_step(step, write_name) for step in request):
         expected = f'a list of ["r", key, null] and ["{write_name}", key, value] steps'
-        raise malformed_value(operation.line, "transaction", request, expected)
+        raise malformed_value(operation.line, "transaction", operation.value, expected)
     if operation.outcome != "ok":
         return request
-    result = operation.result
+    result = _pad_steps(operation.result)
     if not is_array(result) or len(result) != len(request) or not all(map(_matches_request, result, request)):
         expected = f"the steps of the request on line {operation.line}, with the read results filled in"
-        raise malformed_value(operation.completion_line, "transaction result", result, expected)
+        raise malformed_value(operation.completion_line, "transaction result", operation.result, expected)
     return result
+
+
+def _pad_steps(steps: Any) -> Any:
+    """Expand `["r", key]`, which Elle accepts, to `["r", key, null]`."""
+    if not is_array(steps):
+        return steps
+    return [(*step, None) if is_array(step) and len(step) == 2 else step for step in steps]
 
 
 def _is_step(step: Any, write_name: str) -> bool:

@@ -5,8 +5,8 @@ A *version* is a committed value of a key. The checks report anomalies by adding
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Hashable
+from typing import Any, NamedTuple
 
 from cluster.check.workloads.result import AnomalyLog
 from cluster.check.workloads.txn.transactions import KeyHistory, Transaction
@@ -48,17 +48,23 @@ def check_final_write(
 ) -> bool:
     """Return whether `value`, which `reader` read, is the last value that `writer` wrote to the key.
 
-    If it is not, report the anomaly `G1b` (intermediate read).
+    If it is not, report the anomaly `G1b` (intermediate read), unless the reader is the writer.
     """
     final = writer.writes[key][-1]
-    if value != final:
+    if value != final and reader is not writer:
         details = {"key": value_of(key), "element": value_of(value), "final": value_of(final)}
         log.add("G1b", writer.operation, reader.operation, **details)
     return value == final
 
 
-def check_lost_update(key: Hashable, version: object, readers: Sequence[Transaction], log: AnomalyLog) -> None:
-    """Report the anomaly `lost-update` if two of `readers`, which all read `version`, also wrote the key."""
-    updaters = [reader for reader in dict.fromkeys(readers) if key in reader.writes]
-    if len(updaters) > 1:
-        log.add("lost-update", updaters[0].operation, updaters[1].operation, key=value_of(key), value=version)
+def check_lost_updates(history: KeyHistory, to_json: Callable[[Any], Any], log: AnomalyLog) -> None:
+    """Report the anomaly `lost-update` for each value that two transactions read before they wrote the key."""
+    key = history.key
+    first_updaters: dict[Hashable, Transaction] = {}
+    for read in history.reads:
+        if read.prior_write_count == len(read.reader.writes.get(key, ())):
+            continue
+        first = first_updaters.setdefault(read.value, read.reader)
+        if first is not read.reader:
+            details = {"key": value_of(key), "value": to_json(read.value)}
+            log.add_once((key, read.value), "lost-update", first.operation, read.reader.operation, **details)

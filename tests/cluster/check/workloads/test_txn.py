@@ -5,47 +5,60 @@ from __future__ import annotations
 import pytest
 
 from cluster.check.formats.entry import Malformed
-from cluster.check.workloads.consistency import parse_consistency
-from cluster.check.workloads.report import explain_anomaly
-from cluster.check.workloads.result import Reason, Verdict
-from cluster.core.errors import UsageError
+from cluster.check.workloads.report import explain_anomaly, summarize_anomaly
+from cluster.check.workloads.result import Reason, Result, Verdict
+from cluster.check.workloads.txn import cycles, schedule
 from tests.cluster.check.workloads.notation import Call, anomaly_names, build_history, check, txn
 
 LISTS = "txn-list-append"
 REGISTERS = "txn-rw-register"
-LEVELS = ("read-uncommitted", "read-committed", "snapshot-isolation", "serializable", "strict-serializable")
-UNCOMMITTED, COMMITTED, SNAPSHOT, SERIALIZABLE, STRICT = LEVELS
+LEVELS = (
+    *("read-uncommitted", "read-committed", "read-atomic", "update-atomic"),
+    *("snapshot-isolation", "serializable", "strict-serializable"),
+)
+UNCOMMITTED, COMMITTED, READ_ATOMIC, UPDATE_ATOMIC, SNAPSHOT, SERIALIZABLE, STRICT = LEVELS
 LONG = (-1, 100)  # a span that overlaps every other transaction
 
 # Workload, anomaly, the weakest level that prohibits it, and transactions that run in sequence unless they have a span.
 PLANTED: list[tuple[str, str, str, list[Call | str]]] = [
-    (LISTS, "internal", UNCOMMITTED, ["append x 1; r x null"]),
-    (LISTS, "internal", UNCOMMITTED, ["r x [1]; append x 1"]),
+    (LISTS, "internal", READ_ATOMIC, ["append x 1; r x null"]),
+    (LISTS, "future-read", COMMITTED, ["r x [1]; append x 1"]),
+    (LISTS, "non-repeatable-read", READ_ATOMIC, ["append x 1", "r x null; r x [1]"]),
+    (LISTS, "non-repeatable-read", READ_ATOMIC, ["append x 1", "r x null; append x 2; r x [1,2]"]),
     (LISTS, "duplicate", UNCOMMITTED, ["append x 1", "r x [1,1]"]),
     (LISTS, "never-written", UNCOMMITTED, ["append x 1", "r x [1,7]"]),
-    (LISTS, "incompatible-order", UNCOMMITTED, ["append x 1", "append x 2", "r x [1,2]", "r x [2,1]"]),
-    (LISTS, "reordered-appends", UNCOMMITTED, ["append x 1; append x 2", "r x [2]"]),
+    (LISTS, "incompatible-order", COMMITTED, ["append x 1", "append x 2", "r x [1,2]", "r x [2,1]"]),
+    (LISTS, "reordered-appends", COMMITTED, ["append x 1; append x 2", "r x [2]"]),
     (LISTS, "G0", UNCOMMITTED, ["append x 1; append y 1", "append x 2; append y 2", "r x [1,2]; r y [2,1]"]),
+    (LISTS, "G0", UNCOMMITTED, [txn("append x 1; append x 3", "info"), "append x 2", "r x [1,2,3]"]),
+    (LISTS, "G0", UNCOMMITTED, ["append x 1; append x 2", "append x 3", "r x [2,3]"]),
+    (LISTS, "G1c", COMMITTED, ["append x 1; r x [1,2]", "append x 2"]),
     (LISTS, "G1a", COMMITTED, [txn("append x 1", "fail"), "r x [1]; append y 1"]),
     (LISTS, "G1b", COMMITTED, ["append x 1; append x 2", "r x [1]"]),
     (LISTS, "G1c", COMMITTED, ["append x 1; r y [1]", "append y 1; r x [1]"]),
     (LISTS, "G-single", SNAPSHOT, ["append x 1; append y 1", "r x [1]; r y null"]),
-    (LISTS, "lost-update", SNAPSHOT, ["r x null; append x 1", "r x null; append x 2"]),
+    (LISTS, "lost-update", UPDATE_ATOMIC, ["r x null; append x 1", "r x null; append x 2"]),
     (LISTS, "G-nonadjacent", SNAPSHOT, ["append x 1", "append y 1", "r x [1]; r y null", "r x null; r y [1]"]),
     (LISTS, "G2", SERIALIZABLE, ["r x null; append y 1", "r y null; append x 1"]),
     (LISTS, "G0-realtime", STRICT, ["append x 1", "append x 2", txn("r x [2,1]", span=LONG)]),
     (LISTS, "G1c-realtime", STRICT, ["r x [1]", "append x 1"]),
     (LISTS, "G-single-realtime", STRICT, ["append x 1", "r x null"]),
     (LISTS, "G2-realtime", STRICT, ["append x 1", "r y null", txn("r x null; append y 1", span=LONG)]),
-    (REGISTERS, "internal", UNCOMMITTED, ["w x 1; r x null"]),
+    (REGISTERS, "internal", READ_ATOMIC, ["w x 1; r x null"]),
+    (REGISTERS, "internal", READ_ATOMIC, ["w x 1; r x 2", "w x 2"]),
+    (REGISTERS, "future-read", COMMITTED, ["r x 1; w x 1"]),
+    (REGISTERS, "never-written", UNCOMMITTED, ["w x 1; r x 7"]),
+    (REGISTERS, "G1a", COMMITTED, [txn("w x 1", "fail"), "w x 2; r x 1"]),
+    (REGISTERS, "G1b", COMMITTED, [txn("w x 1; w x 2", "info"), "w x 3; r x 1"]),
+    (REGISTERS, "no-valid-order", SNAPSHOT, [txn("w x 1; w y 1", span=LONG), "w x 2; w y 2", "r x 1; r y 2"]),
     (REGISTERS, "never-written", UNCOMMITTED, ["w x 1", "r x 7"]),
     (REGISTERS, "G0", UNCOMMITTED, ["w x 1; r y 2; w y 1", "w y 2; r x 1; w x 2"]),
     (REGISTERS, "G1a", COMMITTED, [txn("w x 1", "fail"), "r x 1; w y 1"]),
     (REGISTERS, "G1b", COMMITTED, ["w x 1; w x 2", "r x 1"]),
     (REGISTERS, "G1c", COMMITTED, ["w x 1; r y 1", "w y 1; r x 1"]),
     (REGISTERS, "G-single", SNAPSHOT, ["w x 1; w y 1", "r x 1; r y null"]),
-    (REGISTERS, "lost-update", SNAPSHOT, ["w x 1", "r x 1; w x 2", "r x 1; w x 3"]),
-    (REGISTERS, "non-repeatable-read", SNAPSHOT, ["w x 1", "w x 2", "r x 1; r x 2"]),
+    (REGISTERS, "lost-update", UPDATE_ATOMIC, ["w x 1", "r x 1; w x 2", "r x 1; w x 3"]),
+    (REGISTERS, "non-repeatable-read", READ_ATOMIC, ["w x 1", "w x 2", "r x 1; r x 2"]),
     (REGISTERS, "G-nonadjacent", SNAPSHOT, ["w x 1", "w y 1", "r x 1; r y null", "r x null; r y 1"]),
     (REGISTERS, "G2", SERIALIZABLE, ["r x null; w y 1", "r y null; w x 1"]),
     (REGISTERS, "G0-realtime", STRICT, ["r x 1; w x 2", "w x 1"]),
@@ -53,6 +66,11 @@ PLANTED: list[tuple[str, str, str, list[Call | str]]] = [
     (REGISTERS, "G-single-realtime", STRICT, ["w x 1", "w x 2", "r x 1"]),
     (REGISTERS, "G2-realtime", STRICT, ["w x 1", "r y null", txn("r x null; w y 1", span=LONG)]),
 ]
+
+
+def warning_names(result: Result) -> list[str]:
+    assert all(map(summarize_anomaly, result.warnings))
+    return [warning.name for warning in result.warnings]
 
 
 def calls_of(transactions: list[Call | str]) -> list[Call]:
@@ -125,10 +143,74 @@ def test_repeated_value_makes_the_verdict_unknown() -> None:
     assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.REPEATED_WRITES)
 
 
-def test_blind_writes_without_a_valid_order_are_not_called_valid() -> None:
-    calls = calls_of(["w x 1; w y 1", "w x 2; w y 2", "r x 1; r y 2"])
-    result = check(REGISTERS, build_history(calls), SERIALIZABLE)
-    assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.UNORDERED_WRITES)
+def test_witness_of_no_valid_order_has_only_the_necessary_transactions() -> None:
+    noise = [f"r z {number or 'null'}; w z {number + 1}" for number in range(200)]
+    calls = calls_of([*noise[:100], "w x 1; w y 1", "w x 2; w y 2", "r x 1; r y 2; r z 100", *noise[100:]])
+    operations = build_history(calls)
+    (anomaly,) = check(REGISTERS, operations, SERIALIZABLE).anomalies
+    assert (anomaly.name, anomaly.operations) == ("no-valid-order", tuple(operations[100:103]))
+
+
+def test_search_that_reaches_its_limit_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(schedule, "_WORK_RESERVE", 1)
+    monkeypatch.setattr(schedule, "_WORK_PER_EVENT", 0)
+    result = check(REGISTERS, build_history(calls_of(["w x 1", "w x 2", "r x 2"])))
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["write-order-unchecked"])
+
+
+def test_model_without_anomalies_is_a_warning_but_still_prohibits_wrong_data() -> None:
+    result = check(LISTS, build_history(calls_of(["append x 1", "r x null"])), "linearizable")
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["unchecked-model"])
+    assert anomaly_names(check(LISTS, build_history(calls_of(["r x [7]"])), "linearizable")) == {"never-written"}
+
+
+def test_cycle_that_assumes_one_order_of_forked_lists_is_a_warning() -> None:
+    one_node = ["append x 1; append y 1; append z 1", "r x [1]; r z [1]"]
+    other_node = ["append x 2; append y 2; append z 2", "r y [2]; r z [2]"]
+    operations = build_history(calls_of([*one_node, *other_node]))
+    result = check(LISTS, operations, UNCOMMITTED)
+    assert (result.verdict, result.permitted) == (Verdict.VALID, ("incompatible-order",))
+    assert warning_names(result) == ["unproven-cycle"]
+    assert anomaly_names(check(LISTS, operations, COMMITTED)) == {"incompatible-order"}
+
+
+def test_observed_write_cycle_is_invalid_although_lists_have_forked() -> None:
+    calls = calls_of(["append x 1; append y 1", "append x 2; append y 2", "r x [1,2]; r y [2,1]", "r x [2]"])
+    assert anomaly_names(check(LISTS, build_history(calls), UNCOMMITTED)) == {"G0"}
+
+
+def test_writers_that_miss_each_other_form_a_cycle_without_a_lost_update() -> None:
+    calls = calls_of(["append x 1; r x null", "append x 2; r x null"])
+    result = check(LISTS, build_history(calls), "repeatable-read")
+    assert (anomaly_names(result), result.permitted) == ({"G2"}, ("internal",))
+
+
+@pytest.mark.parametrize("has_single", [False, True])
+def test_g_single_is_found_among_long_forks_despite_the_work_limit(
+    has_single: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cycles, "_VISITS_RESERVE", 0)
+    monkeypatch.setattr(cycles, "_VISITS_PER_NODE", 0)
+    monkeypatch.setattr(cycles, "_STARTS_PER_PASS", 4)
+    # Each reader sees one writer and misses both of its neighbours.
+    steps = [f"append k{number} 1" for number in range(20)]
+    steps += [f"r k{number} [1]; r k{number - 1} null; r k{number + 1} null" for number in range(20)]
+    if has_single:
+        steps[12] += "; append extra 1"
+        steps[32] += "; r extra null"
+    result = check(LISTS, build_history(calls_of([*steps])), "consistent-view")
+    assert anomaly_names(result) == ({"G-single"} if has_single else set())
+    assert result.permitted == (() if has_single else ("G-nonadjacent",))
+
+
+def test_history_without_dependencies_is_vacuous() -> None:
+    result = check(REGISTERS, build_history(calls_of(["w x 1; r x 1", "r y null"])), SERIALIZABLE)
+    assert (result.verdict, result.reason) == (Verdict.VACUOUS, Reason.NO_DEPENDENCY)
+
+
+def test_read_without_a_value_is_a_read_of_null() -> None:
+    calls = [txn("append x 1"), Call("txn", [["r", "x"]], [["r", "x"]])]
+    assert anomaly_names(check(LISTS, build_history(calls))) == {"G-single-realtime"}
 
 
 @pytest.mark.parametrize("only", ["append x 1", "r x null", txn("append x 1", "info")])
@@ -167,9 +249,3 @@ def test_witness_is_the_shortest_cycle_of_its_component() -> None:
 def test_malformed_transaction_is_rejected(request_steps: object, result_steps: object) -> None:
     with pytest.raises(Malformed):
         check(LISTS, build_history([Call("txn", request_steps, result_steps)]))
-
-
-def test_model_names_are_normalized() -> None:
-    assert parse_consistency(":Read-Committed, strong-serializable") == (COMMITTED, STRICT)
-    with pytest.raises(UsageError, match="unknown consistency model 'eventual'"):
-        parse_consistency("eventual")

@@ -1,8 +1,4 @@
-"""The transaction checkers agree with a brute-force reference on small generated histories.
-
-`invalid` and `valid` must always match the reference. `unknown` is allowed only where the checker is incomplete, and
-only for a history that the reference rejects: the search for a schedule is exhaustive at this size.
-"""
+"""The transaction checkers agree with a brute-force reference on small generated histories."""
 
 from __future__ import annotations
 
@@ -12,11 +8,10 @@ from random import Random
 
 import pytest
 
-from cluster.check.workloads.consistency import MODELS
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Verdict
+from cluster.check.workloads.result import Anomaly, Basis, Dependency, Verdict
 from tests.cluster.check.workloads.notation import check
-from tests.cluster.check.workloads.txn_reference import generate_transactions, is_consistent
+from tests.cluster.check.workloads.txn_reference import RULES, generate_transactions, is_consistent
 from tests.marks import exhaustive_except
 
 
@@ -69,14 +64,15 @@ def compare(workload: str, seeds: range) -> Counter[tuple[str, Verdict]]:
     verdicts: Counter[tuple[str, Verdict]] = Counter()
     for seed in seeds:
         operations = generate_transactions(Random(seed), has_lists)
-        for model in MODELS:
+        is_allowed = {model: is_consistent(operations, model, has_lists) for model in RULES}
+        for model in (*RULES, "consistent-view"):
             result = check(workload, operations, model)
             verdicts[model, result.verdict] += 1
-            is_rejected = result.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
-            assert is_rejected != is_consistent(operations, model, has_lists), (seed, model, result)
-            if result.verdict is Verdict.UNKNOWN:
-                assert result.reason is Reason.UNORDERED_WRITES
-                assert "snapshot" in model if has_lists else model not in ("read-uncommitted", "read-committed")
+            is_accepted = result.verdict is not Verdict.INVALID
+            if model == "consistent-view":  # the reference has no rules for it, but it lies between two models
+                assert is_allowed["snapshot-isolation"] <= is_accepted <= is_allowed["cursor-stability"], seed
+            else:
+                assert is_accepted == is_allowed[model], (seed, model, result)
             for anomaly in result.anomalies:
                 if anomaly.cycle:
                     verify_cycle(anomaly)
@@ -87,7 +83,7 @@ def compare(workload: str, seeds: range) -> Counter[tuple[str, Verdict]]:
 @pytest.mark.parametrize("histories", exhaustive_except([200, 5_000], [200]))
 def test_verdict_matches_the_reference(workload: str, histories: int) -> None:
     verdicts = compare(workload, range(histories))
-    for model in MODELS:
+    for model in RULES:
         assert verdicts[model, Verdict.VALID] > histories / 10
-        assert verdicts[model, Verdict.INVALID] > histories / 50
-        assert verdicts[model, Verdict.UNKNOWN] <= verdicts[model, Verdict.INVALID] / 10
+        assert verdicts[model, Verdict.INVALID] > histories / 100
+        assert verdicts[model, Verdict.UNKNOWN] == 0

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import combinations, count, permutations
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.check.workloads.history import Operation
 from tests.cluster.check.workloads.notation import Call, build_history, sample_outcome, sample_span
@@ -17,17 +17,61 @@ from tests.cluster.check.workloads.notation import Call, build_history, sample_o
 State = dict[str, list[int]]  # every value written to each key, in order
 
 
+class Rules(NamedTuple):
+    """What a model requires, stated without the checker's table."""
+
+    reads: str  # what a read may see: "uncommitted", "committed", "snapshot" or "latest"
+    is_atomic: bool = False  # a key changes between a transaction's reads only by its own writes, which it sees
+    has_cursors: bool = False  # no two transactions read the same value of a key and then write the key
+
+
+RULES = {
+    "read-uncommitted": Rules("uncommitted"),
+    "read-committed": Rules("committed"),
+    "cursor-stability": Rules("committed", has_cursors=True),
+    "read-atomic": Rules("committed", is_atomic=True),
+    "update-atomic": Rules("committed", is_atomic=True, has_cursors=True),
+    "repeatable-read": Rules("latest", has_cursors=True),
+    "snapshot-isolation": Rules("snapshot", is_atomic=True),
+    "serializable": Rules("latest", is_atomic=True),
+}
+ORDERED = ("read-uncommitted", "read-committed", "snapshot-isolation", "serializable")
+RULES |= {f"{prefix}-{name}": RULES[name] for name in ORDERED for prefix in ("strong", "strong-session")}
+
+
 def is_consistent(operations: Sequence[Operation], model: str, has_lists: bool) -> bool:
+    rules = RULES[model]
     acknowledged = [operation for operation in operations if operation.outcome == "ok"]
-    if model == "read-uncommitted":
-        is_order = _is_uncommitted_list_order if has_lists else _is_uncommitted_register_order
-        return any(is_order(order, operations) for order in permutations(acknowledged))
+    if rules.is_atomic and not all(_is_atomic(operation, has_lists) for operation in acknowledged):
+        return False
+    if rules.has_cursors and any(_updates(one) & _updates(other) for one, other in combinations(acknowledged, 2)):
+        return False
+    if rules.reads == "uncommitted":
+        return _is_read_uncommitted(operations, model, has_lists)
     indefinite = [operation for operation in operations if operation.outcome == "info"]
     return any(
         _can_finish([], [{}], [*acknowledged, *committed], model, has_lists)
         for size in range(len(indefinite) + 1)
         for committed in combinations(indefinite, size)
     )
+
+
+def _is_atomic(operation: Operation, has_lists: bool) -> bool:
+    first_seen: dict[str, Any] = {}
+    for key, value, own in _reads(operation):
+        if has_lists:
+            foreign = [element for element in value or [] if element not in own]
+            expected = _view(first_seen.setdefault(key, foreign) + own, has_lists)
+        else:
+            expected = own[-1] if own else first_seen.setdefault(key, value)
+        if value != expected:
+            return False
+    return True
+
+
+def _updates(operation: Operation) -> set[tuple[str, str]]:
+    """Return the key and result of each read that is followed by a write to the key."""
+    return {(key, repr(value)) for key, value, own in _reads(operation) if own != _writes(operation, key)}
 
 
 def _steps(operation: Operation) -> Any:
@@ -65,7 +109,7 @@ def _view(values: list[int], has_lists: bool) -> Any:
 def _must_precede(first: Operation, second: Operation, model: str) -> bool:
     if "session" in model:
         return first.process == second.process and first.completed_at < second.invoked_at
-    return model.startswith(("strict", "strong")) and first.completed_at < second.invoked_at
+    return model.startswith("strong") and first.completed_at < second.invoked_at
 
 
 def _can_finish(done: list[Operation], states: list[State], rest: list[Operation], model: str, has_lists: bool) -> bool:
@@ -82,49 +126,60 @@ def _can_finish(done: list[Operation], states: list[State], rest: list[Operation
 
 
 def _can_commit(operation: Operation, done: list[Operation], states: list[State], model: str, has_lists: bool) -> bool:
-    if model == "read-committed":
-        return all(
-            any(_view(state.get(key, []) + own, has_lists) == value for state in (states[-1:] if own else states))
-            for key, value, own in _reads(operation)
-        )
+    def can_read(key: str, value: Any, own: list[int], visible: list[State]) -> bool:
+        """A read may miss its transaction's writes. Only `_is_atomic` forbids that."""
+        views = [state.get(key, []) for state in (states if own and not has_lists else visible)]
+        views += [states[-1].get(key, []) + own[:count] for count in range(1, len(own) + 1)]
+        return any(_view(view, has_lists) == value for view in views)
+
+    if RULES[model].reads != "snapshot":
+        visible = states if RULES[model].reads == "committed" else states[-1:]
+        return all(can_read(*read, visible) for read in _reads(operation))
     written = [key for name, key, _ in operation.value if name != "r"]
     return any(
-        all(_view(states[snapshot].get(key, []) + own, has_lists) == value for key, value, own in _reads(operation))
+        all(can_read(*read, [states[snapshot]]) for read in _reads(operation))
         and not any(_writes(hidden, key) for hidden in done[snapshot:] for key in written)
         and not any(_must_precede(hidden, operation, model) for hidden in done[snapshot:])
-        for snapshot in (range(len(states)) if "snapshot" in model else [len(done)])
+        for snapshot in range(len(states))
     )
 
 
-def _is_uncommitted_list_order(order: Sequence[Operation], operations: Sequence[Operation]) -> bool:
-    """Reads may show any prefix of one log per key, in which the acknowledged transactions append in `order`."""
-    reads = [(reader, key, value or [], own) for reader in order for key, value, own in _reads(reader)]
-    for reader, key, value, own in reads:
-        log = max((other for _, same, other, _ in reads if same == key), key=len)
-        serial = [element for operation in order for element in _writes(operation, key)]
-        indefinite = [_writes(operation, key) for operation in operations if operation.outcome == "info"]
-        attempted = [element for operation in operations for element in _writes(operation, key)]
-        if value != log[: len(value)] or len(set(log)) < len(log) or not set(log) <= set(attempted):
-            return False
-        for sequence in (serial, *indefinite):
-            present = [element for element in log if element in sequence]
-            if present != sequence[: len(present)]:
-                return False
-        if [element for element in value if element not in _writes(reader, key)] + own != value:
+def _is_read_uncommitted(operations: Sequence[Operation], model: str, has_lists: bool) -> bool:
+    """Reads may show any writes, but the transactions must write all keys in one order."""
+    writers = {(key, value): each for each in operations for name, key, value in each.value if name != "r"}
+    reads = [(key, value) for each in operations for key, value, _ in _reads(each) if value is not None]
+    lists = [(key, value if has_lists else [value]) for key, value in reads]
+    if any(len(set(read)) < len(read) or any((key, value) not in writers for value in read) for key, read in lists):
+        return False
+    logs = {key: max((read for same, read in lists if same == key), key=len) for key, _ in lists if has_lists}
+    has_forks = has_lists and any(read != logs[key][: len(read)] for key, read in lists)
+    in_logs = [writers[key, value] for key, log in logs.items() for value in log]
+    ordered = [each for each in operations if each.outcome == "ok" or (each.outcome == "info" and each in in_logs)]
+    return any(
+        _follows_logs(order, logs, has_forks) if has_lists else _follows_overwrites(order)
+        for order in permutations(ordered)
+        if not any(_must_precede(later, earlier, model) for earlier, later in combinations(order, 2))
+    )
+
+
+def _follows_logs(order: Sequence[Operation], logs: State, has_forks: bool) -> bool:
+    """Each key's longest list is in `order`. Unless lists have forked, the appends that it lacks come later."""
+    for key, log in logs.items():
+        positions = {value: index for index, each in enumerate(order) for value in _writes(each, key)}
+        seen = [positions[value] for value in log if value in positions]
+        unseen = [] if has_forks else sorted(index for value, index in positions.items() if value not in log)
+        if seen + unseen != sorted(seen + unseen):
             return False
     return True
 
 
-def _is_uncommitted_register_order(order: Sequence[Operation], operations: Sequence[Operation]) -> bool:
-    """Reads may show any write, but a transaction that overwrites a committed version comes after its writer."""
-    for position, reader in enumerate(order):
-        for key, value, own in _reads(reader):
-            foreign = [written for other in operations if other is not reader for written in _writes(other, key)]
-            if value not in (own[-1:] or [None, *foreign]):
-                return False
-            if _writes(reader, key) and any(_writes(later, key)[-1:] == [value] for later in order[position + 1 :]):
-                return False
-    return True
+def _follows_overwrites(order: Sequence[Operation]) -> bool:
+    """A transaction that reads a committed version and then overwrites it comes after its writer."""
+    return not any(
+        not own and _writes(reader, key) and _writes(later, key)[-1:] == [value]
+        for reader, later in combinations(order, 2)
+        for key, value, own in _reads(reader)
+    )
 
 
 def generate_transactions(rng: Random, has_lists: bool) -> list[Operation]:
