@@ -12,13 +12,16 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.history_checker import STEPS_MAX, check_history
+from cluster.check.history_checker import LINEARIZABLE, STEPS_MAX, check_history
 from cluster.check.initial_values import UNSTATED
 from cluster.check.models import Value
 from cluster.check.operations import Operations, build_operations, build_operations_streaming
 from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
+from cluster.check.violation import UNKNOWN
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.loading import (
     detect_workload,
@@ -163,10 +166,15 @@ def _check_registers(
     _reject_unused_options(history.display_name, REGISTER_WORKLOAD, options)
     with observer.loading():
         operations = _load_registers(history, options, observer)
-    # A lab begins with an empty store.
-    initial = None if history.recorded_workload is not None and options.initial == UNSTATED else options.initial
+    starts_empty = history.recorded_workload is not None or history.is_maelstrom
+    initial = None if starts_empty and options.initial == UNSTATED else options.initial
     report_progress = observer.start_register_check(operations.count)
     result = check_history(operations, options.steps_max, initial, report_progress, options.strict)
+    # Maelstrom, whose histories have keys, requires one success of every operation type. The single-register histories
+    # of Knossos and Porcupine are published as linearizable without that.
+    has_keys = any(operations.by_key)
+    if history.is_jepsen and has_keys and result.never_succeeded and result.verdict == LINEARIZABLE:
+        result = replace(result, verdict=UNKNOWN)
     return RegisterReport(operations, result, _elapsed_ms(started_s))
 
 

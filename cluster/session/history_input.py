@@ -5,6 +5,7 @@ A *recording* is a saved lab session, which includes the client history.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
@@ -22,6 +23,10 @@ TEXT_SOURCE_NAME = "history"  # in messages, the name of a history that is not i
 _JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
 # Files in a Jepsen store directory, in order of preference.
 _JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
+# Maelstrom records an error response as `[:name "text"]`.
+_MAELSTROM_ERROR = re.compile(
+    r'\[:(?:key-does-not-exist|precondition-failed|temporarily-unavailable|not-supported|txn-conflict) (?:"|nil)'
+)
 
 
 class RecordedWorkload(NamedTuple):
@@ -40,6 +45,7 @@ class OpenHistory(NamedTuple):
     recorded_workload: RecordedWorkload | None  # None unless the source is a recording
     parser: Iterator[HistoryEntry]  # the original `entries`, kept for `close` in case a caller wraps `entries`
     is_jepsen: bool = False  # whether the history is in one of Jepsen's formats
+    is_maelstrom: bool = False  # whether it also has an error that only Maelstrom's clients record
 
     def close(self) -> None:
         """Free the text of a partly read history."""
@@ -88,7 +94,9 @@ def open_history_text(text: str, format_name: str) -> OpenHistory:
     skipped = SkipReasons()
     format_name = format_name or detect_format(text)
     entries = parse_entries(text, format_name, skipped)
-    return OpenHistory("", entries, skipped, None, parser=entries, is_jepsen=format_name != "jsonl")
+    is_jepsen = format_name != "jsonl"
+    is_maelstrom = is_jepsen and _MAELSTROM_ERROR.search(text) is not None
+    return OpenHistory("", entries, skipped, None, parser=entries, is_jepsen=is_jepsen, is_maelstrom=is_maelstrom)
 
 
 def _decode(data: bytes, format_name: str) -> str:
@@ -115,12 +123,14 @@ def _read_recording(
     """
     from cluster.session.playback import Recording
     from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.skips import INCOMPLETE_FILE
 
     with closing(Recording(path)) as recording:
         if recording.history_gaps:
             raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
-        if recording.damage_warning:
-            warn(recording.damage_warning)
+        for warning in recording.list_warnings():
+            if warning.code == INCOMPLETE_FILE:
+                warn(warning.text)
         first = recording.event(0) if recording.event_count else None
         run = (
             RecordedWorkload(first.workload, first.consistency) if isinstance(first, LabOpened) else RecordedWorkload()

@@ -55,6 +55,8 @@ def detect_format(text: str) -> str:
         raise Malformed(
             number, "unexpected prefix before the record; to strip it: `sed 's/^[^{]*//' FILE | faultline check -`"
         )
+    if "jepsen.core" in line:
+        raise Malformed(number, "this Jepsen log has no operations: the test ended before its clients started")
     known = f"{', '.join(FORMATS)} (see `faultline check --help` for examples)"
     raise Malformed(number, f"unrecognized format in {line.strip()[:40]!r}: expected one of {known}")
 

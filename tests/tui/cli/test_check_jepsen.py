@@ -66,6 +66,22 @@ def test_jepsens_assign_keeps_the_position_in_a_key_that_stays_assigned(report, 
     assert names(report(jepsen_history(*SENDS, POLL_FIRST, assign, POLL_BOTH))["anomalies"]) == found
 
 
+@pytest.mark.parametrize(
+    ("operations", "verdict", "maelstrom_verdict"),
+    [
+        (["read | [0 nil] | [0 1]", "cas | [0 [1 2]] | [0 [1 2]]"], "unknown", "not-linearizable"),
+        (["write | [0 1] | [0 1]", "read | [0 nil] | [0 1]"], "unknown", "unknown"),
+        (["write | [0 1] | [0 1]", "cas | [0 [1 2]] | [0 [1 2]]"], "linearizable", "linearizable"),
+    ],
+)
+def test_maelstroms_registers_start_empty_and_need_a_success_of_each_type(
+    report, operations, verdict, maelstrom_verdict
+):
+    history = jepsen_history(*operations, "cas | [0 [3 4]] | [0 [3 4]], :error ERROR | fail")
+    assert report(history.replace("ERROR", ":mismatch"))["verdict"] == verdict
+    assert report(history.replace("ERROR", '[:precondition-failed "no"]'))["verdict"] == maelstrom_verdict
+
+
 def test_transactions_need_no_operation_name(report):
     history = write_history("txn-list-append", is_valid=False).replace(":f :txn, ", "")
     assert names(report(history)["anomalies"]) == ["G-single-realtime"]
@@ -152,6 +168,7 @@ def test_field_of_another_type_is_honoured(tmp_path, history, code):
     [
         (lost_on_first_node(final="last"), ":3: `final` must be true or false"),
         (jepsen_history("add | 1, :final? [] | 1"), ":1: `final?` must be true or false"),
+        ("2026-01-05 10:00:01,100{GMT}\tINFO\t[main] jepsen.core: Running test:\n", "Jepsen log has no operations"),
         (json_history((7, 1, 1)), ":1: `f` must be a name, not 7"),
         (json_history(("add", 1, 1), type=1), ":1: `type` must be a name, not 1"),
         (
@@ -161,9 +178,9 @@ def test_field_of_another_type_is_honoured(tmp_path, history, code):
         (json_history(("add", 1, 1), ("read", None, "1"), ("read", None, 1)), ":4: invalid read result"),
         (json_history(*[("add", 10**4_300 - 1, None)] * 2, ("read", None, 0)), "expected at most 4,000 digits"),
     ],
-    ids=range(7),
+    ids=range(8),
 )
-def test_unusable_field_is_named(tmp_path, capsys, history, message):
+def test_error_names_the_cause(tmp_path, capsys, history, message):
     assert check(tmp_path, history) == 2
     assert message in " ".join(capsys.readouterr().err.split())
 
