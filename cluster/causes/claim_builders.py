@@ -170,7 +170,7 @@ def build_external_event_claim(external_event: ExternalEvent) -> Claim:
     if isinstance(event, FaultBegan):
         return claims.FaultStarted(external_event.step, event.id, event.text, None)
     if isinstance(event, FaultEnded):
-        return claims.FaultStopped(external_event.step, event.id, event.reason)
+        return claims.FaultStopped(external_event.step, event.id, event.reason, event.no_effect)
     if isinstance(event, CheckStatusChanged):
         return claims.InvariantViolated(external_event.step, event.check_name, event.evidence)
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason)

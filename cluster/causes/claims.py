@@ -258,10 +258,11 @@ class FaultActive(Claim, frozen=True):
 
 
 class FaultStopped(Claim, frozen=True):
-    """A fault ended."""
+    """A fault ended. If it had no effect, the text `no_effect` says why."""
 
     fault: int  # the id of the fault
     reason: str
+    no_effect: str = ""
 
 
 class ProcessStateChanged(Claim, frozen=True):

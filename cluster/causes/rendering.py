@@ -247,7 +247,8 @@ def _render_fault_active(claim: claims.FaultActive) -> str:
 
 @render.register
 def _render_fault_stopped(claim: claims.FaultStopped) -> str:
-    return f"fault #{claim.fault} ended: {claim.reason}"
+    no_effect = f" (no effect: {claim.no_effect})" if claim.no_effect else ""
+    return f"fault #{claim.fault} ended: {claim.reason}{no_effect}"
 
 
 @render.register

@@ -35,7 +35,7 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
         "-n",
         "2",
         "-w",
-        "echo",
+        "unique-ids",
         "--rate",
         "50",
         "--clients",
@@ -56,7 +56,7 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
     terminal.press("q")
     assert "verdict: PASS" in terminal.wait_for_exit()
 
-    done = cli_process.faultline(runtime, "debug", recording, "--do", "why echo lost")
+    done = cli_process.faultline(runtime, "debug", recording, "--do", "why generate lost")
     assert (done.returncode, "fault #1 began: isolate n0" in done.stdout) == (0, True)
 
 

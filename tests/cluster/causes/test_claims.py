@@ -229,7 +229,7 @@ def is_caught(claim, facts):
 
 
 # Text that the lab wrote about its own action. The simulator has no state to compare it with.
-QUOTED = {(claims.FaultStopped, "reason"), (claims.ProcessStateChanged, "reason")}
+QUOTED = {(claims.FaultStopped, "reason"), (claims.FaultStopped, "no_effect"), (claims.ProcessStateChanged, "reason")}
 
 
 def test_false_claim_is_caught(small_sample):

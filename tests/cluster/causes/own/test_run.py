@@ -77,6 +77,13 @@ def test_witness_is_listed_only_for_the_violation_of_the_workload_check(checks):
         assert [claim.observation for claim in witness] == ([] if check == "protocol" else ["n1 never read 17"])
 
 
+def test_end_of_a_fault_says_why_it_had_no_effect():
+    lab = SampleLab()
+    lab.partition()
+    lab.add(e.FaultEnded(lab.tick(), 1, "expired", "", no_effect="it dropped no message"))
+    assert "no effect: it dropped no message" in ask(lab, "why 5").text[0]
+
+
 def test_status_reports_the_process_state_of_nodes_but_not_of_clients():
     trace = lost_broadcast().run().trace
     explainer = trace.protocols.explainer
