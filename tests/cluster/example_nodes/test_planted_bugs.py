@@ -1,0 +1,46 @@
+"""Every workload catches realistic bugs, and passes the same nodes without them."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.cluster.example_nodes.challenges import Bug, install_node
+from tests.cluster.example_nodes.planted_bugs import BUGS, RUNS
+
+pytestmark = pytest.mark.processes
+
+QUICK = {
+    "echo-shares-payload-between-handlers",
+    "unique-ids-uses-millisecond-clock",
+    "g-set-merge-overwrites",
+    "pn-counter-keeps-one-sum-per-node",
+    "lin-kv-cas-ignores-from",
+    "kafka-poll-ignores-offset",
+    "txn-list-append-commits-each-operation",
+    "txn-rw-register-retries-only-the-cas",
+}
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.exhaustive if name in QUICK else pytest.mark.slow) for name in BUGS]
+)
+def test_planted_bug_is_caught(name, own, tmp_path):
+    bug = BUGS[name]
+    run = RUNS[bug.run]
+    check = "linearizable" if run.workload == "lin-kv" else run.workload
+    program = install_node(tmp_path, run.node, Bug(bug.old, bug.new, check))
+    report = own(program, f"-w {run.workload} {run.options}", run.script)
+    assert (report["exit_code"], report["violated"]) == (1, [check]), report["reason"]
+    assert report["witness"]
+    if bug.anomalies:
+        assert re.split("[ :]", report["checks"][check]["evidence"])[0] in bug.anomalies.split()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RUNS)
+def test_unmodified_node_passes_without_warnings(name, own, tmp_path):
+    run = RUNS[name]
+    report = own(install_node(tmp_path, run.node), f"-w {run.workload} {run.options} --strict", run.script)
+    assert (report["exit_code"], report["verdict"], report["warnings"]) == (0, "pass", []), report["reason"]
