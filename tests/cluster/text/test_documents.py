@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.text.documents import DocumentError, TomlSyntaxError, check_json_structure, decode_json, parse_toml
-from cluster.text.input_limits import NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX
+from cluster.text.input_limits import NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX, TOML_KEY_CHARS_MAX
 
 SYNTAX = st.text("[]{}\",.\\'#=\n 9e")
 TOML_FORMS = {
@@ -86,3 +86,10 @@ def test_json_item_limit_counts_all_lines(monkeypatch):
     check_json_structure(b'{"a":[1,"2,2"]}\n' * 10)
     with pytest.raises(DocumentError, match="30 values"):
         check_json_structure(b'{"a":[1,"2,2"]}\n' * 11)
+
+
+def test_toml_key_limit_includes_the_table_name():
+    table = "a" * (TOML_KEY_CHARS_MAX - 2)
+    assert parse_toml(f"[[{table}]]\nb = 1") == {table: [{"b": 1}]}
+    with pytest.raises(DocumentError, match="limit"):
+        parse_toml(f"[[{table}]]\nbb = 1")
