@@ -58,6 +58,10 @@ class FaultLog:
         """Return whether all targets have confirmed that the step is in effect."""
         return step in self._landed
 
+    def has_targets(self, step: FaultStep) -> bool:
+        """Return whether a step that has started has anything to act on. The run may not use its links."""
+        return bool(self._targets[step])
+
     def log_hit(self, step: FaultStep, operation_id: str, at_us: int) -> None:
         """Log that a step affected one operation. `operation_id` is the value that `Fault.where` matched, or ""."""
         self._write_line(step, "hit", at_us, value=operation_id)

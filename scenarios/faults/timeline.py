@@ -32,7 +32,8 @@ from scenarios.faults.steps import MANUAL_INDEX, FaultStep, build_steps
 from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
-from scenarios.spec.faults import LINK_FAULTS, Fault, FaultType
+from scenarios.records.outcome import fault_name
+from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault, FaultType
 from scenarios.spec.link_targets import parse_link_target, selected_links
 from scenarios.spec.parts import Trigger
 
@@ -113,6 +114,7 @@ class Timeline:
         self.request_approval: Callable[[tuple[FaultStep, ...], str], None] | None = None
         self._prompted: set[FaultStep] = set()
         self._approved: set[FaultStep] = set()
+        self._late_steps: set[FaultStep] = set()  # those that had not started when the clients finished
 
     def create_manual_step(
         self,
@@ -322,6 +324,36 @@ class Timeline:
             self._hits[index, selected] >= step.fault.times_per_value for selected in step.fault.where_values
         ):
             self.links.end(step)  # all requested hits have occurred
+
+    # ---- faults without effect
+
+    def on_workload_finished(self) -> None:
+        """Note which steps come too late to affect the workload. Call this when the last client has finished."""
+        self._late_steps = {step for step in self._steps if not self.log.has_started(step)}
+
+    def describe_ineffective_steps(self) -> list[str]:
+        """Return a warning for each step of the spec that lacked some of its effect and was not declined."""
+        return [
+            f"the fault `{fault_name(step.fault.do)} {step.fault.target}` {problem}"
+            for step in self._steps
+            if not (step.is_manual or self._needs_approval(step)) and (problem := self._describe_missing_effect(step))
+        ]
+
+    def _describe_missing_effect(self, step: FaultStep) -> str:
+        fault = step.fault
+        if fault.do != "delay" and not self.log.has_started(step):
+            if step in self._scheduled:
+                return "had not taken effect when the run ended"
+            occurrence = f"occurrence {fault.nth} of " if fault.nth > 1 else ""
+            return f"was never injected: {occurrence}its trigger {fault.on} did not occur"
+        if fault.do == "delay" or fault.do in RESPONSE_FAULTS:
+            unaffected = [value for value in fault.where_values if not self._hits[step.index, value]]
+            if len(unaffected) == len(fault.where_values):
+                return "affected no operation"
+            return f"affected no operation with {next(iter(fault.where))} {', '.join(unaffected)}" if unaffected else ""
+        if not self.log.has_targets(step):
+            return "affected nothing: this run does not use the link"
+        return "started after the clients had finished" if step in self._late_steps else ""
 
     # ---- timers and shutdown
 

@@ -111,6 +111,13 @@ class AlertFired(msgspec.Struct, frozen=True):
     message: str = msgspec.field(name="says")
 
 
+class FaultWarning(msgspec.Struct, frozen=True):
+    """A planned fault that was not injected or affected nothing. The fields are those of a lab's warnings."""
+
+    text: str
+    code: str = "fault_without_effect"
+
+
 class Outcome(msgspec.Struct, frozen=True):
     """The result of a run. A field's `name=` is its key in `verdict.json`.
 
@@ -122,6 +129,7 @@ class Outcome(msgspec.Struct, frozen=True):
         manual_action_log: The user's manual actions during the run.
         write_error: Why `verdict.json` could not be written; otherwise empty. Without that file, the verdict is still
             valid but cannot be verified later.
+        warnings: They do not change the verdict, which rests on the oracle's coverage conditions.
     """
 
     slug: str
@@ -140,20 +148,25 @@ class Outcome(msgspec.Struct, frozen=True):
     write_error: str = msgspec.field(default="", name="unwritten")
     unexpected_exits: tuple[UnexpectedExit, ...] = ()
     alerts: tuple[AlertFired, ...] = ()
+    warnings: tuple[FaultWarning, ...] = ()
 
     def labelled_coverage(self) -> dict[str, bool]:
         """Return `coverage` with the labels that people read instead of the stored keys."""
         return keys_to_labels(self.slug, self.coverage)
 
     def problems(self) -> tuple[str, ...]:
-        """Return messages for the run's error, a failure to store the verdict, and unexpected exits.
+        """Return messages for the run's error, a failure to store the verdict, unexpected exits and warnings.
 
         If a process crash ended the run, `error` already describes that crash, so it is not listed again as an exit.
         """
         exits = self.unexpected_exits
         if exits and exits[0].by_itself and self.error.startswith(f"{exits[0].process} "):
             exits = exits[1:]
-        return (*filter(None, [self.error, self.write_error]), *(exit.description for exit in exits))
+        return (
+            *filter(None, [self.error, self.write_error]),
+            *(exit.description for exit in exits),
+            *(warning.text for warning in self.warnings),
+        )
 
     def format_manual_actions(self) -> tuple[str, ...]:
         """Return the manual actions for display, with repeats collapsed into a count."""

@@ -111,6 +111,10 @@ class Records:
         """Return whether all clients finished before the run reached its time limit."""
         return any(line.get("done") for line in self._read_ending_phase_lines())
 
+    def fault_warnings(self) -> tuple[str, ...]:
+        """Return the runner's message for each planned fault that was not injected or affected nothing."""
+        return tuple(str(text) for line in self._read_ending_phase_lines() for text in line.get("warnings") or ())
+
     def ended_ns(self) -> int:
         """Return when the runner ended the run, or 0 if that was not recorded."""
         return max((line["mono_ns"] for line in self._read_ending_phase_lines()), default=0)

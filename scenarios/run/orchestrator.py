@@ -186,7 +186,9 @@ class Orchestrator:
         finally:
             self._ending = True
             self._ended_ns = now_ns()
-            self._record_phase("ending", done=not self._unfinished_clients())
+            self._record_phase(
+                "ending", done=not self._unfinished_clients(), warnings=self._timeline.describe_ineffective_steps()
+            )
             clean = await self._processes.close()
             self._environment.servers.close()
         if self._failure == ZYGOTE_GONE:
@@ -456,10 +458,15 @@ class Orchestrator:
             case control.ResponseIntercepted(fault_index=step, operation_id=value):
                 self._timeline.on_response_fault(step, value)
             case control.Done(name=name):
-                self._done.add(name)
+                self._handle_client_done(name)
             case control.RecordLost(reason=reason):
                 self._fail(reason)
         self._state_changed.set()
+
+    def _handle_client_done(self, name: str) -> None:
+        if self._unfinished_clients() == {name}:
+            self._timeline.on_workload_finished()
+        self._done.add(name)
 
     def _handle_trace_event(self, event: str, process: str) -> None:
         """Trigger the faults and start the processes that wait for `process` to report `event`."""

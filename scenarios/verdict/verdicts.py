@@ -32,7 +32,15 @@ from scenarios.packs.code import OracleFailed
 from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
 from scenarios.records.coverage_labels import labels_to_keys
-from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, UnexpectedExit, Verdict, ViolationSummary
+from scenarios.records.outcome import (
+    EVIDENCE_MAX,
+    AlertFired,
+    FaultWarning,
+    Outcome,
+    UnexpectedExit,
+    Verdict,
+    ViolationSummary,
+)
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
 from scenarios.verdict.metrics import find_fired_alerts
@@ -61,11 +69,13 @@ def compute_verdict(
     error_message = run_error
     manual_actions = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
+    warnings = tuple[FaultWarning, ...]()
     try:
         manual_actions = records.manual_action_log()
         for ledger in records.ledger_names():
             records.ledger(ledger)
         if not run_error:  # a partial run proves nothing
+            warnings = tuple(map(FaultWarning, records.fault_warnings()))
             oracle_result = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.spec.drill.alert_rules, records)
     except (RecordsDamaged, OracleFailed) as damage:
@@ -90,6 +100,7 @@ def compute_verdict(
         manual_action_log=manual_actions,
         unexpected_exits=exits,
         alerts=alerts,
+        warnings=warnings,
     )
 
 

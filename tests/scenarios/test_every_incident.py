@@ -80,6 +80,7 @@ def test_broken_variant_fails_and_fixed_variant_passes(card: IncidentSpec, real_
     assert canonical.violations.count <= card.verdict.max_violations
     assert all(broken.coverage.values()), broken
     assert all(canonical.coverage.values()), canonical
+    assert broken.warnings == ()
     found = compare_pair(card, broken, canonical)
     assert found.same_faults, "see faults.jsonl of both"
     assert found.as_expected

@@ -411,3 +411,34 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
     await passed(30)
     assert kernel.signals == []
     assert timeline.pending_steps == {"fault[0]"}
+
+
+async def test_steps_without_effect_are_described(tmp_path):
+    refunds = {"order": ("o1", "o2")}
+    faults = (
+        Fault(at_ms=0, do="pause", target="w1"),
+        Fault(at_ms=0, do="cut", target="w1 | redis"),
+        Fault(on="trace:typo@w2", do="kill", target="w2", nth=2),
+        Fault(at_ms=60_000, do="kill", target="w3"),
+        Fault(at_ms=0, do="cut", target="w1 | unused"),
+        Fault(on="failpoint:pay@w4", do="delay", target="w4", duration_ms=1, where=refunds),
+        Fault(at_ms=0, do="drop_response", target="redis > w1", where=refunds),
+        Fault(on="trace:late@w2", do="pause", target="w5"),
+    )
+    timeline = timeline_of(Kernel(), tmp_path, *faults, injector=FakeInjector())
+    timeline.start_initial_steps()
+    timeline.processes.on_stopped("w1", 1)
+    timeline.on_rules_applied("x1", 99)
+    timeline.on_response_fault(6, "o1")
+    timeline.on_workload_finished()
+    timeline.on_trace_event("late", "w2")
+    timeline.processes.on_stopped("w5", 2)
+    timeline.close()
+    assert timeline.describe_ineffective_steps() == [
+        "the fault `kill w2` was never injected: occurrence 2 of its trigger trace:typo@w2 did not occur",
+        "the fault `kill w3` had not taken effect when the run ended",
+        "the fault `partition w1 | unused` affected nothing: this run does not use the link",
+        "the fault `delay w4` affected no operation",
+        "the fault `drop_response redis > w1` affected no operation with order o2",
+        "the fault `pause w5` started after the clients had finished",
+    ]

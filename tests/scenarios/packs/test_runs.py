@@ -42,6 +42,18 @@ def test_pack_can_use_the_structs_of_an_earlier_release():
     assert (case["min_v"], case["outcome"]["violations"]["evidence"][0]["subjects"]) == (1, ["app"])
 
 
+def test_fault_that_was_never_injected_is_reported_by_run_and_verify(capsys):
+    pack = write_minimal("a")
+    with (pack / "incident.toml").open("a") as spec:
+        spec.write('[[fault]]\ntype = "kill"\ntarget = "app"\ntrigger = "trace:typo@app"\n')
+    outcome = json.loads(faultline("run", "./a", "--variant", "fixed", "--json", "--scale", "1").stdout)
+    (warning,) = outcome["warnings"]
+    assert warning["code"] == "fault_without_effect"
+    assert "trace:typo@app" in warning["text"]
+    assert run(["verify", outcome["run_dir"], "--incident", "./a"]) == 0
+    assert warning["text"] in " ".join(capsys.readouterr().out.split())
+
+
 def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypatch, capsys):
     pack = write_minimal("tiny")
     pair = faultline("pair", "./tiny", "--json", "--scale", "1")
