@@ -126,6 +126,12 @@ class DrillAction(msgspec.Struct, frozen=True):
             force_setattr(self, "root_cause_id", self.argument)
 
 
+def format_script_line(action: DrillAction) -> str:
+    """Return a scripted action as a line such as `at 30 mitigate fencing=on`."""
+    schedule = f"batch {action.batch}" if action.batch else f"at {action.at_s:g}"
+    return f"{schedule} {to_display_name(action.verb)} {action.root_cause_id or action.argument}".rstrip()
+
+
 def is_v1_script(script: Sequence[DrillAction]) -> bool:
     """Return whether a script uses only commands that version 1 of the scoring rules had.
 

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.resumable import CHECKPOINT_NAME, Checkpoint, ClaimedCheckpoint, list_resumable
+from cluster.core.errors import EnvironmentFailed, FaultlineError
+from scenarios.drill.resumable import CHECKPOINT_NAME, UNWRITABLE_MARK, Checkpoint, ClaimedCheckpoint, list_resumable
 from scenarios.drill.saved_drill import format_version, write
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.session import DrillSession
@@ -71,24 +71,25 @@ def checkpointing(
         trainee = trainee or resumed.trainee
         result_file = result_file or resumed.result_file
 
-    def write_checkpoint(_: str = "") -> None:
+    def build_checkpoint(stop_reason: str = "") -> Checkpoint:
         log = session.log()
-        with suppress(EnvironmentFailed):  # a full disk is reported when the final result is saved
-            write(
-                path,
-                Checkpoint(
-                    format_version(log),
-                    time.time(),
-                    blind,
-                    log,
-                    score_drill(log, spec.drill),
-                    ended=False,
-                    trainee=trainee,
-                    result_file=result_file,
-                    spec=spec,
-                    resume_state=session.build_resume_state(),
-                ),
-            )
+        return Checkpoint(
+            format_version(log),
+            time.time(),
+            blind,
+            log,
+            score_drill(log, spec.drill),
+            ended=False,
+            trainee=trainee,
+            result_file=result_file,
+            spec=spec,
+            stop_reason=stop_reason,
+            resume_state=session.build_resume_state(),
+        )
+
+    def write_checkpoint(_: str = "") -> None:
+        with suppress(EnvironmentFailed):  # a full disk is reported when the drill ends
+            write(path, build_checkpoint())
 
     write_checkpoint()
     session.listeners.append(write_checkpoint)
@@ -97,13 +98,33 @@ def checkpointing(
     except KeyboardInterrupt:
         path.unlink(missing_ok=True)
         raise
-    except BaseException:
-        write_checkpoint()
+    except BaseException as error:
+        if stop_reason := _describe_failure(error):
+            _write_after_failure(path, build_checkpoint(stop_reason))
+        else:
+            write_checkpoint()
         raise
     else:
         path.unlink(missing_ok=True)
     finally:
         session.listeners.remove(write_checkpoint)
+
+
+def _describe_failure(error: BaseException) -> str:
+    """Return the message of faultline's own error, even inside a group, or "" for any other, such as a cancellation."""
+    if isinstance(error, BaseExceptionGroup):
+        return next(filter(None, map(_describe_failure, error.exceptions)), "")
+    return str(error) if isinstance(error, FaultlineError) else ""
+
+
+def _write_after_failure(path: Path, checkpoint: Checkpoint) -> None:
+    """Write the last checkpoint. If that fails too, keep the previous one and record the cause in its name."""
+    try:
+        write(path, checkpoint)
+    except EnvironmentFailed as error:
+        if isinstance(cause := error.__cause__, OSError) and cause.errno:
+            with suppress(OSError):  # no checkpoint was ever written, or the directory is read-only
+                path.rename(path.with_name(path.name.replace("-open-", UNWRITABLE_MARK.format(errno=cause.errno))))
 
 
 def _checkpoint_path(folder: Path) -> Path:

@@ -116,8 +116,8 @@ class Console:
             return f"{ALREADY_ACKNOWLEDGED} by {earlier.actor}" if earlier.actor else ALREADY_ACKNOWLEDGED
         return ""
 
-    def perform_scripted(self, action: DrillAction) -> None:
-        """Perform an action from a script. Errors are announced instead of raised, since a script cannot retry."""
+    def perform_scripted(self, action: DrillAction) -> str:
+        """Perform an action from a script. Announce and return an error instead of raising, since it cannot retry."""
         try:
             if reply := self.reply_without_recording(action):
                 self._journal.announce(reply)
@@ -125,6 +125,8 @@ class Console:
                 self.perform(action)
         except UsageError as error:
             self._journal.announce(str(error))
+            return str(error)
+        return ""
 
     def restore_from_journal(self) -> None:
         """Recompute the console's state after the journal of an interrupted drill was loaded."""

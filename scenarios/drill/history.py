@@ -5,11 +5,13 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.core.errors import UsageError
 from scenarios.drill.effects import load_effects
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
-from scenarios.drill.resumable import is_active_checkpoint
+from scenarios.drill.resumable import describe_write_error, is_active_checkpoint
 from scenarios.drill.saved_drill import SavedDrill, format_version, read, write
 from scenarios.drill.scoring import score_drill
 from scenarios.spec.model import IncidentSpec
@@ -56,7 +58,9 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
         if is_active_checkpoint(path):
             continue
         try:
-            found.append(read(path))
+            drill = read(path)
         except UsageError as error:
             errors.append(str(error))
+        else:
+            found.append(replace(drill, stop_reason=drill.stop_reason or describe_write_error(path)))
     return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, nullcontext
 from pathlib import Path
 
@@ -145,13 +145,16 @@ class IncidentDriver:
         settings = self._planned_settings(batch) | self._overrides
         try:
             outcome = await self._run_incident(self._build_run_options(batch, settings))
-        except LostRun:
+        except LostRun as error:
+            self._announce_problems(batch, [str(error)])
             began_s = round(journal.batch_offset_s, 3)
             return BatchResult(
                 batch.number, batch.affected, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
             )
         if outcome.error and pack_directory(self._spec.slug) is not None:
             self._report_pack_error(outcome)
+        else:
+            self._announce_problems(batch, filter(None, [outcome.error, outcome.write_error]))
         share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
         truth = await asyncio.to_thread(self._find_ground_truth, outcome) if batch.affected else GroundTruth()
         return BatchResult(
@@ -167,6 +170,11 @@ class IncidentDriver:
             share,
             truth=truth,
         )
+
+    def _announce_problems(self, batch: Batch, problems: Iterable[str]) -> None:
+        if not self._blind:  # the messages name the incident's directory and processes
+            for problem in problems:
+                self._journal.announce(f"batch {batch.number}: {problem}")
 
     def _report_pack_error(self, outcome: Outcome) -> None:
         """Report that a pack (a third-party incident) failed to run. End the drill if the trainee has not acted yet."""

@@ -94,6 +94,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
             loses no points for omitting the commands that version 2 added.
         team: The participants, if several people shared the drill.
+        skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
     """
 
     plan: Plan
@@ -108,6 +109,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     pauses: tuple[Pause, ...] = ()
     is_v1_script: bool = msgspec.field(default=False, name="basic_script")
     team: tuple[Member, ...] | UnsetType = UNSET
+    skipped_script_lines: tuple[str, ...] = ()
 
     @property
     def members(self) -> tuple[Member, ...]:

@@ -7,6 +7,7 @@ Where a field has `name=`, that name is its key in the file.
 
 from __future__ import annotations
 
+import os
 import re
 import time
 from pathlib import Path
@@ -24,6 +25,9 @@ from scenarios.drill.saved_drill import FORMAT, SavedDrill, validate
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
 _CHECKPOINT_SUFFIX = re.compile(r"-open-(\d{1,9})\.json\Z")
+# If even the checkpoint cannot be written, its name gets the error number instead: renaming needs no disk space.
+UNWRITABLE_MARK = "-errno{errno}-open-"
+_UNWRITABLE_MARK = re.compile(r"-errno(\d{1,3})-open-")
 DAY_S = 86_400
 RESUMABLE_S = 600.0  # how long an interrupted drill can be resumed
 
@@ -64,6 +68,12 @@ class ClaimedCheckpoint(msgspec.Struct, frozen=True):
 def is_active_checkpoint(path: Path) -> bool:
     """Return whether a file is the checkpoint of a running or resumable drill, whose answers must stay hidden."""
     return _is_in_progress(path) or _read_resumable(path) is not None
+
+
+def describe_write_error(path: Path) -> str:
+    """Return the error that the name of a checkpoint records, or ""."""
+    found = _UNWRITABLE_MARK.search(path.name)
+    return f"cannot write to {path.parent}: {os.strerror(int(found[1]))}" if found else ""
 
 
 def list_resumable(folder: Path | None) -> list[tuple[Path, Checkpoint]]:

@@ -39,6 +39,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
         trainee: The trainee's name; empty if none was given.
         spec: The incident spec at the time of the drill, so that reports need not load the incident. None in format 1.
         effects: How each setting change affected the incident, if that had been measured at the time of the drill.
+        stop_reason: The error that interrupted the drill, such as a full disk; empty if there was none.
     """
 
     format: int
@@ -50,6 +51,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
     trainee: str = ""
     spec: IncidentSpec | None = None
     effects: Effects | None = None
+    stop_reason: str = ""
 
     @property
     def has_final_score(self) -> bool:

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.action_records import ActionRecord, current_pins, last_action
-from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, is_v1_script, to_display_name
+from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, format_script_line, is_v1_script, to_display_name
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import RERUN_NOTICE, Console
@@ -71,6 +71,8 @@ class DrillSession:
     ) -> None:
         self._plan = plan
         self._script = script
+        self._unattempted_actions = list(script)
+        self._rejected_lines: list[str] = []
         self._scale = scale
         self._journal = journal
         self._driver = driver
@@ -138,7 +140,21 @@ class DrillSession:
             journal.pauses,
             not self.interactive and is_v1_script(self._script),
             self.team.members or UNSET,
+            self._list_skipped_script_lines(),
         )
+
+    def _list_skipped_script_lines(self) -> tuple[str, ...]:
+        never_ran = (
+            f"{format_script_line(action)}: "
+            + ("the drill ended first" if action.batch or self._journal.paged.is_set() else "no alert fired")
+            for action in self._unattempted_actions
+        )
+        return (*self._rejected_lines, *never_ran)
+
+    def _perform_scripted(self, action: DrillAction) -> None:
+        self._unattempted_actions.remove(action)
+        if error := self._console.perform_scripted(action):
+            self._rejected_lines.append(f"{format_script_line(action)}: {error}")
 
     async def _run_script(self) -> None:
         """Wait until the trainee is first paged, then perform each timed action of the script after its delay."""
@@ -147,7 +163,7 @@ class DrillSession:
         for action in self._script:
             if not action.batch:
                 await asyncio.sleep(max(0.0, paged_s + action.at_s * self._scale - time.monotonic()))
-                self._console.perform_scripted(action)
+                self._perform_scripted(action)
 
     async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
         interval_s = LEVELS[self._plan.level].batch_interval_s * self._scale
@@ -156,7 +172,7 @@ class DrillSession:
             began_s = time.monotonic()
             for action in self._script:
                 if action.batch == batch.number:
-                    self._console.perform_scripted(action)
+                    self._perform_scripted(action)
             await self._may_start_batch.wait()
             if self._is_finished(script_task):
                 return

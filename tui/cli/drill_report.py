@@ -56,6 +56,7 @@ def format_drill_report(drill: SavedDrill) -> str:
         *_list_incident_fields(drill, spec),
         *_list_diagnosis_fields(drill, spec),
         *_list_change_fields(drill, spec),
+        *(("skipped", line) for line in drill.log.skipped_script_lines),
     ]
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
@@ -102,6 +103,8 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     for participant in list_participants(log):
         yield participant.role.value, f"{participant.name}: {participant.activity}"
     yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules_version}"
+    if drill.stop_reason:
+        yield "stopped", drill.stop_reason
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
     if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):
         yield "impact", describe_impact(log, drill.score, spec.drill)

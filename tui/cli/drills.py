@@ -275,11 +275,12 @@ def _format_comparability_notes(drills: Sequence[SavedDrill]) -> list[str]:
 
 
 def _format_interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
-    if all(drill.ended for drill in drills):
-        return []
-    return [
-        "interrupted: the terminal closed or the host went down; `faultline drills --score` shows the partial score"
-    ]
+    causes = dict.fromkeys(
+        mask_controls(drill.stop_reason) or "the terminal closed or the host went down"
+        for drill in drills
+        if not drill.ended
+    )
+    return [f"interrupted: {cause}; `faultline drills --score` shows the partial score" for cause in causes]
 
 
 def _format_recovery(drill: SavedDrill) -> str:

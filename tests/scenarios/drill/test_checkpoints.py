@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import time
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from msgspec.structs import replace
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import load_incident
 from scenarios.drill.action_records import ActionRecord
 from scenarios.drill.actions import DrillAction
@@ -24,7 +26,8 @@ from scenarios.drill.resumable import DAY_S, RESUMABLE_S, ClaimedCheckpoint, dri
 from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
-from tui.cli import drill_join
+from tui.cli import drill_join, run
+from tui.cli.user_paths import drills_home
 
 CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
@@ -171,3 +174,24 @@ def test_drill_without_a_finished_batch_is_not_reported(tmp_path: Path, monkeypa
     assert (shift.batches, shift.current_batch) == ([], None)
     monkeypatch.setattr(time, "time", lambda: drill.resumable_until_s)
     assert load_all(tmp_path) == ([], [])
+
+
+@pytest.mark.parametrize("is_state_disk_full", [False, True])
+def test_drill_stopped_by_a_full_disk_is_listed_with_that_cause(is_state_disk_full, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    full = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+    session = FakeSession(CARD, PLAN)
+    session.journal.batches = [BatchResult(1, False, 0.0, 15.0, "PASS", 0, {}, "/nowhere")]
+
+    def run_until_the_disk_is_full():
+        with checkpointing(drills_home(), session, CARD, blind=False):
+            if is_state_disk_full:
+                monkeypatch.setattr(Path, "write_bytes", mock.Mock(side_effect=full))
+            raise ExceptionGroup("tasks", [EnvironmentFailed(f"cannot write version.json: {full.strerror}")])
+
+    with pytest.raises(ExceptionGroup):
+        run_until_the_disk_is_full()
+    assert run(["drills"]) == 0
+    listing = " ".join(capsys.readouterr().out.split())
+    assert full.strerror in listing
+    assert "terminal" not in listing

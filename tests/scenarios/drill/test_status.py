@@ -10,12 +10,14 @@ from scenarios.drill.actions import parse_action, parse_drill_script
 from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.factory import plan_drill
+from scenarios.drill.history import score_and_save
 from scenarios.drill.log import REPEAT_LABEL
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
+from tui.cli.drill_report import format_drill_report
 
 CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
@@ -104,3 +106,17 @@ def test_alert_pages_again_only_after_a_clean_batch(monkeypatch: pytest.MonkeyPa
     journal.add_batch(BatchResult(5, True, 5.0, 6.0, "PASS", 0, {}, ""), BatchObservation())
     assert fire(ALERT, 7.0) == "PAGE"
     assert fire(ALERT, 8.0) == REPEAT_LABEL
+
+
+@pytest.mark.parametrize(("is_paged", "reason"), [(True, "the drill ended first"), (False, "no alert fired")])
+async def test_script_lines_that_did_not_run_are_reported(is_paged, reason):
+    text = "batch 1 restart w1\nbatch 1 mitigate fencing on\nbatch 99 ack\nat 900 resolve"
+    session = FakeSession(CARD, PLAN, parse_drill_script(text, "script", CARD, PLAN.choices))
+    if is_paged:
+        session.journal.paged.set()
+    log = await session.run()
+    rejected, *never_ran = log.skipped_script_lines
+    assert rejected.startswith("batch 1 restart w1: ")
+    assert never_ran == ["batch 99 ack: the drill ended first", f"at 900 resolve: {reason}"]
+    report = format_drill_report(score_and_save(log, CARD, None, blind=False))
+    assert never_ran[1] in report
