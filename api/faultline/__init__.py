@@ -5,7 +5,7 @@
         async with lab.fault("isolate leader"):
             await lab.wait_for_leader(other_than=old, timeout=3)
         report = await lab.finish()
-    assert report.linearizable
+    assert report.passed, report.reason
 
 Invariant: importing this package imports nothing else of faultline. Each name is loaded on first use, because pytest
 imports the package in every run to load faultline's pytest plugin.

@@ -8,10 +8,11 @@ import warnings
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
+from typing import Any
 
 import msgspec
 
-from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
+from cluster.check.history_checker import INVALID, LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
 from cluster.check.initial_values import UNSTATED, parse_initial_value
 from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
 from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
@@ -65,6 +66,7 @@ def check(
     consistency: str | None = None,
     initial: str | int | _Initial | None = _Initial.UNKNOWN,
     steps: int = STEPS_MAX,
+    strict: bool = False,
 ) -> CheckReport:
     """Check a client history. Raise `UsageError` if it is malformed or cannot be read.
 
@@ -76,6 +78,7 @@ def check(
         initial: The initial value of every key of a "lin-kv" history, or None if the keys start absent. By default, the
             initial value is unknown.
         steps: The maximum number of search steps, after which the verdict is "unknown".
+        strict: Whether a warning makes the verdict "violation".
     """
     if steps < 1:
         raise UsageError(f"steps must be at least 1, not {steps}")
@@ -84,6 +87,7 @@ def check(
         initial=UNSTATED if initial is _Initial.UNKNOWN else parse_initial_value(json.dumps(initial)),
         workload="" if workload is None else choose("workload", workload, [REGISTER_WORKLOAD, *WORKLOADS]),
         consistency=() if consistency is None else parse_consistency(consistency),
+        strict=strict,
     )
     if isinstance(history, str | os.PathLike):
         source = os.fspath(history)
@@ -112,11 +116,13 @@ def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
     witnesses = report.build_witnesses()
     verdict = _VERDICTS.get(result.verdict, "unknown")
     lines = [format_verdict(source, operations, result, elapsed_ms), *format_details(operations, result, witnesses)]
+    details = msgspec.json.decode(msgspec.json.encode(build_json_report(operations, result, witnesses, elapsed_ms)))
     return CheckReport(
         verdict=verdict,
         reason=_join_unless_passed(verdict, lines),
-        details=msgspec.json.decode(msgspec.json.encode(build_json_report(operations, result, witnesses, elapsed_ms))),
-        linearizable={"pass": True, "violation": False}.get(verdict),
+        details=details,
+        warnings=_list_warnings(details),
+        linearizable={LINEARIZABLE: True, INVALID: True, NOT_LINEARIZABLE: False}.get(result.verdict),
         workload=REGISTER_WORKLOAD,
         operations=operations.count,
         anomalies=(NOT_LINEARIZABLE,) if result.findings else (),
@@ -125,15 +131,21 @@ def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
 
 def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
     verdict = _VERDICTS.get(report.result.verdict, "unknown")
+    details = msgspec.json.decode(msgspec.json.encode(report.build_document()))
     return CheckReport(
         verdict=verdict,
         reason=_join_unless_passed(verdict, report.format_lines(source, DEFAULT_WIDTH)),
-        details=msgspec.json.decode(msgspec.json.encode(report.build_document())),
+        details=details,
+        warnings=_list_warnings(details),
         linearizable=None,
         workload=report.workload,
         operations=report.operation_count,
         anomalies=tuple(anomaly.name for anomaly in report.result.anomalies),
     )
+
+
+def _list_warnings(details: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(mask_controls(warning["summary"]) for warning in details["warnings"])
 
 
 def _join_unless_passed(verdict: Verdict, lines: list[str]) -> str:

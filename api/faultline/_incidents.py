@@ -130,6 +130,7 @@ def _convert_outcome(outcome: Outcome) -> IncidentReport:
         verdict=_VERDICTS[outcome.verdict],
         reason=reasons.get(outcome.verdict, ""),
         details=msgspec.json.decode(msgspec.json.encode(outcome)),
+        warnings=tuple(warning.text for warning in outcome.warnings),
         violations=violations,
         metrics=outcome.metrics,
         seed=outcome.seed,

@@ -116,6 +116,7 @@ class Lab:
         tuning: Gossip and failure detector settings of the built-in cluster, as for `--set`.
         leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
         consistency: The consistency models for a program's transactions, separated by commas.
+        strict: Whether a warning about `program` or `servers` makes the verdict "violation".
 
     Raises:
         UsageError: An option is invalid, or does not apply to this kind of cluster.
@@ -139,6 +140,7 @@ class Lab:
         tuning: Mapping[str, str | float] | None = None,
         leader_message: str | None = None,
         consistency: str | None = None,
+        strict: bool = False,
     ) -> None:
         self._spec = LabOptions(
             nodes=nodes,
@@ -155,6 +157,7 @@ class Lab:
             tuning=tuning,
             leader_message=leader_message,
             consistency=consistency,
+            strict=strict or None,
         ).build_spec()
         self._was_entered = False
         self._client: LabClient | None = None

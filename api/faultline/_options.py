@@ -40,6 +40,7 @@ class LabOptions:
     tuning: Mapping[str, str | float] | None
     leader_message: str | None
     consistency: str | None
+    strict: bool | None
 
     def build_spec(self) -> LabSpec:
         """Validate the options, and convert them to a `LabSpec`.
@@ -80,7 +81,9 @@ class LabOptions:
         from cluster.maelstrom.workloads import WORKLOADS
         from cluster.supervisor.own import options
 
-        self._reject_other_options("a program", "program", "nodes", "workload", "leader_message", "consistency")
+        self._reject_other_options(
+            "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict"
+        )
         if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
             raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
         nodes = options.parse_nodes(self.nodes, "")
@@ -105,6 +108,7 @@ class LabOptions:
                 consistency=parse_consistency(self.consistency) if self.consistency else (),
                 leader_type=leader_type,
                 leader_field=leader_field,
+                is_strict=bool(self.strict),
             ),
         )
 
@@ -112,14 +116,16 @@ class LabOptions:
         from cluster.session.server_spec import build_server_spec
         from cluster.supervisor.own.options import user_python_path
 
-        self._reject_other_options("a server file", "servers", "workload")
+        self._reject_other_options("a server file", "servers", "workload", "strict")
         return build_server_spec(
             os.fspath(path),
             workload=self.workload,
             rate=_OWN_RATE if self.rate is None else self.rate,
             seed=self.seed,
             record=_absolute(self.record),
-            options=UserNodeOptions(command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir)),
+            options=UserNodeOptions(
+                command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir), is_strict=bool(self.strict)
+            ),
         )
 
 

@@ -64,7 +64,7 @@ def build_report(driver: LabDriver) -> Report:
         details = build_user_node_report(reporter, verdict, int(verdict.code))
     else:
         verdict = driver.derive_verdict()
-        details = {**reporter.build_report(), "exit_code": int(verdict.code)}
+        details = {**reporter.build_report(), "exit_code": int(verdict.code), "reason": verdict.reason}
     name = cast("Verdict", verdict_name(view, verdict.code))
     ops = details["ops"]
     if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
@@ -88,6 +88,7 @@ def build_report(driver: LabDriver) -> Report:
         verdict=name,
         reason=reason,
         details=details,
+        warnings=tuple(name_servers(view, warning["text"]) for warning in details["warnings"]),
         linearizable=_is_linearizable(checks.get(display_check("linearizable")), name),
         violations=tuple(violations),
         operations=Operations(ops["ok"], ops["failed"], ops["unknown"]),

@@ -110,7 +110,8 @@ def simulate(
     return SimulationReport(
         verdict=_VERDICTS[totals.status],
         reason=f"seed {failures[0].seed}: {failures[0].violation}" if failures else verdict.reason,
-        details={**build_report(totals, repros), "exit_code": int(verdict.code)},
+        details={**build_report(totals, repros), "exit_code": int(verdict.code), "reason": verdict.reason},
+        warnings=tuple(warning.text for warning in totals.list_warnings()),
         seeds=totals.seed_count,
         failures=failures,
         trace_hash=totals.trace_hash,

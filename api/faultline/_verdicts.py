@@ -29,11 +29,13 @@ class BaseReport:
             "error" if the environment failed.
         reason: Why the verdict is not "pass", for people to read.
         details: The document that the corresponding command prints with `--json`.
+        warnings: Harmless irregularities, and what the run did not test, for people to read.
     """
 
     verdict: Verdict
     reason: str
     details: Mapping[str, Any] = field(repr=False)
+    warnings: tuple[str, ...] = ()
 
     @property
     def passed(self) -> bool:

@@ -48,6 +48,27 @@ def test_check_uses_the_initial_value(options, verdict):
     assert faultline.check(history, **options).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("history", "linearizable"),
+    [
+        (
+            [
+                *write_then_read(1),
+                *({"process": 0, "f": "cas", "value": [1, 2], "type": t} for t in ("invoke", "fail")),
+            ],
+            True,
+        ),
+        ([*operation(0, "add", 1), *operation(0, "read", None, [1, 1])], None),
+    ],
+    ids=["no cas succeeded", "duplicate element"],
+)
+def test_warning_fails_only_a_strict_check(history, linearizable):
+    lenient, strict = (faultline.check(history, strict=strict) for strict in (False, True))
+    assert (lenient.verdict, strict.verdict) == ("pass", "violation")
+    assert lenient.warnings == strict.warnings != ()
+    assert lenient.linearizable is strict.linearizable is linearizable
+
+
 def test_check_detects_a_transaction_workload():
     history = [
         *operation(0, "txn", [["append", "x", 1]]),

@@ -132,8 +132,28 @@ async def test_lost_data_is_a_violation():
         async with lab.fault("crash n1"):
             await lab.run("wipe n1")
         report = await lab.finish()
-    assert report.verdict == "violation"
+    assert (report.verdict, report.passed) == ("violation", False)
     assert report.violations
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("strict", [False, True])
+async def test_warning_fails_only_a_strict_lab(strict, tmp_path):
+    (tmp_path / "node.py").write_text("""if True:
+        import json, sys
+        for line in sys.stdin:
+            message = json.loads(line)
+            request = message["body"]
+            body = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"], "echo": request.get("echo")}
+            for _ in range(2 if request["type"] == "echo" else 1):
+                print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+    """)
+    program = [sys.executable, tmp_path / "node.py"]
+    async with faultline.Lab(program=program, workload="echo", nodes=1, strict=strict) as lab:
+        report = await lab.finish()
+    assert report.warnings
+    assert [violation.check for violation in report.violations] == (["strict"] if strict else [])
+    assert report.passed is not strict
 
 
 @pytest.mark.exhaustive
@@ -205,6 +225,7 @@ async def test_servers_are_named_and_reachable(runtime):
         {"bugs": "no_such_bug"},
         {"tuning": {"threshold": "high"}},
         {"workload": "echo"},
+        {"strict": True},
         {"program": []},
         {"program": "no-such-program"},
         {"program": EXAMPLES / "etcd.toml"},
