@@ -110,6 +110,10 @@ class Engine:
         self.network.set_connected(node, True)
         self._initializer.begin_handshake(node, epoch, pid)
 
+    @property
+    def has_sent_init(self) -> bool:
+        return self._initializer.has_sent_init
+
     def disconnect(self, node: NodeId) -> None:
         """Handle the end of a node's stdout. Its process may still be running."""
         self.network.set_connected(node, False)

@@ -29,8 +29,13 @@ class _Handshake:
     request_type: str = ""  # empty until `init` is sent
     msg_id: int = 0
     sent_us: Micros = 0
+    has_acknowledged_init: bool = False
     last_output: bytes = b""
     first_error: str = ""  # the error for the first malformed line, which is often a faulty response to this request
+
+    @property
+    def is_waiting_for_peers(self) -> bool:
+        return self.has_acknowledged_init and self.request_type == "init"
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +78,7 @@ class Initializer:
         self._clock = clock
         self._outbox = outbox
         self._ready = ready_nodes
-        self._has_sent_init = False
+        self.has_sent_init = False
         self._has_started = False
         self.handshakes: dict[NodeId, _Handshake] = {}
 
@@ -84,8 +89,8 @@ class Initializer:
         message before its own `init`.
         """
         self.handshakes[node] = _Handshake(epoch, pid)
-        if self._has_sent_init or len(self.handshakes) == len(self._nodes):
-            self._has_sent_init = True
+        if self.has_sent_init or len(self.handshakes) == len(self._nodes):
+            self.has_sent_init = True
             for name in [name for name, handshake in self.handshakes.items() if not handshake.request_type]:
                 self._send(name, {"type": "init", "node_id": name, "node_ids": list(self._nodes)})
 
@@ -136,12 +141,20 @@ class Initializer:
         elif request_type != "init" and (flaw := describe_extra_field(body)):  # Maelstrom accepts any `init_ok`
             self._report_incompatible(node, flaw)
         if request_type == "init" and self._setup_request is not None:
-            self._send(node, self._setup_request)
+            handshake.has_acknowledged_init = True
+            self._send_setup_requests(self._setup_request)
             return
         del self.handshakes[node]
         self._ready.add(node)
         self._has_started |= len(self._ready) == len(self._nodes)
         self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
+
+    def _send_setup_requests(self, request: Body) -> None:
+        """Send the setup request. At the start of a run, wait for every `init_ok`, because nodes may then gossip."""
+        waiting = [node for node, handshake in self.handshakes.items() if handshake.is_waiting_for_peers]
+        if self._has_started or len(waiting) == len(self._nodes):
+            for node in waiting:
+                self._send(node, request)
 
     def _report_incompatible(self, node: NodeId, text: str) -> None:
         self._outbox.report_problem(node, "setup", f"{node}: {text}", ProblemKind.UNSUPPORTED)
@@ -149,7 +162,7 @@ class Initializer:
     def time_out_overdue(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Fail the handshakes that have timed out. For the nodes in `paused`, restart the timeout instead."""
         for node, handshake in list(self.handshakes.items()):
-            if node in paused:
+            if node in paused or handshake.is_waiting_for_peers:
                 handshake.sent_us = self._clock.lab_us
             elif handshake.request_type and self._clock.lab_us - handshake.sent_us >= self._timeout_us:
                 self._fail(node, self._explain_timeout(node, handshake, inspect_pipes(node)))

@@ -96,6 +96,9 @@ class Router:
         self._stderr_log = StderrLog(Path(spec.log_dir), self._outbox)
         self._selector = selectors.DefaultSelector()
         self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
+        # A new process executes the user's program when its connection closes. As in Maelstrom, `init` must be in the
+        # pipe by then, or a node's timers could fire before it knows its ID.
+        self._handovers: list[socket.socket] = []
         self._logging: dict[int, NodePipes] = {}  # the processes whose stderr is open, by its descriptor
         self._throttled: set[NodeId] = set()  # their stdout is not in the selector
         self._blocked: set[NodeId] = set()  # their stdin is full, and in the selector
@@ -115,6 +118,8 @@ class Router:
             self._handle_ready(self._timeout_s())
             self._engine.advance()
             self._write_input()
+            while self._handovers and self._engine.has_sent_init:
+                self._handovers.pop().close()
             if self._network.throttled or self._throttled:
                 self._apply_backpressure()
             if self._wait is not None:
@@ -207,8 +212,8 @@ class Router:
 
     def _receive_pipes(self, connection: socket.socket) -> None:
         self._selector.unregister(connection.fileno())
-        with connection:
-            data, descriptors, _, _ = socket.recv_fds(connection, HANDOVER_BYTES_MAX, HANDOVER_PIPES)
+        self._handovers.append(connection)
+        data, descriptors, _, _ = socket.recv_fds(connection, HANDOVER_BYTES_MAX, HANDOVER_PIPES)
         if not data:
             return  # the process was killed before it could send them
         pipes = NodePipes(msgspec.msgpack.decode(data, type=Handover), PipeDescriptors(*descriptors))

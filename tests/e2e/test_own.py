@@ -122,6 +122,14 @@ def test_text_file_without_a_shebang_runs_in_the_shell(runtime, text, exit_code,
 
 
 @exhaustive
+def test_init_is_in_the_pipe_when_a_node_starts(runtime):
+    command = ("bash", "-c", f"read -t 0 && exec {shlex.join(NODE)}")
+    options = ("-w", "echo", "-n", "20", "--rate", "100", "--for", "1s", "--init-timeout", "60s")
+    done = cli_process.faultline(runtime, "own", *options, "--", *command, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 0, done.stderr
+
+
+@exhaustive
 def test_link_fault_without_traffic_fails_a_strict_run(runtime):
     script = "at 0 latency n1>n2 5ms for 200ms\nat 0 latency n1>n0 5ms for 900ms"
     report = own(runtime, "-n", "3", "--for", "1s", "--strict", script=script)

@@ -1,10 +1,8 @@
-"""Maelstrom's echo and unique-ids workloads, in which a node returns the request's payload or generates a unique ID.
-
-Neither workload stores data, so the clients do not read any state back at the end of a run.
-"""
+"""Maelstrom's echo and unique-ids workloads, in which a node returns the request's payload or generates a unique ID."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from cluster.maelstrom.message import Body
@@ -26,3 +24,7 @@ class UniqueIds(Workload):
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         return take_field(response, "id")
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        """Generate one more ID on each node, in case it restarted while its clients were waiting for a timeout."""
+        yield self.next_operation(client)

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
@@ -55,6 +55,7 @@ _PARTITION_COMMANDS = ("cut", "isolate")
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 # If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
+_RECOVERY_US: Micros = 6 * SECOND  # a request that a fault lost can time out this long after the fault
 
 
 class UserNodeCheckers(Checkers):
@@ -80,6 +81,7 @@ class UserNodeCheckers(Checkers):
         # The proxies between servers attribute a drop to every partition that blocks the link.
         self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
         self._healthy_timeouts = 0
+        self._recovered_us: Micros = 0
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
         self.idle_faults = IdleFaults(counts_losses=options.servers is None)
@@ -111,7 +113,7 @@ class UserNodeCheckers(Checkers):
             case LabOpened():
                 self._opened_us = event.at_us
             case TrafficCounted():
-                if not self._active_fault_ids:
+                if not self._active_fault_ids and event.at_us >= self._recovered_us:
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
                 self.idle_faults.record_traffic(event)
@@ -126,6 +128,7 @@ class UserNodeCheckers(Checkers):
                 self._partitions.record_began(event)
             case FaultEnded():
                 self._active_fault_ids.discard(event.id)
+                self._recovered_us = event.at_us + _RECOVERY_US
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
 
@@ -206,7 +209,7 @@ class UserNodeCheckers(Checkers):
                 now,
                 vacuous_reason="" if is_violated else self._explain_vacuity(result.vacuous_reason)[:LINE_CHARS_MAX],
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
-                notes=(*self._build_notes(), *notes),
+                notes=(*result.notes, *self._build_notes(), *notes),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
                 cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
                 warnings=tuple(self._warnings.values()),

@@ -22,6 +22,7 @@ class FinalResult(NamedTuple):
     metrics: dict[str, float] | None = None
     cited: tuple[CitedOperation, ...] = ()
     warnings: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 def format_message_ids(operation: CitedOperation) -> str:

@@ -103,10 +103,12 @@ class BatchCheck:
         except Malformed as error:
             return FinalResult(CheckStatus(UNKNOWN, 0, f"the checker cannot interpret a response: {error}"))
         summary = summarize_result(result)
+        permitted = ", ".join(result.permitted)
         checked = FinalResult(
             CheckStatus(OK, count, ""),
             metrics={name: float(value) for name, value in result.metrics.items()},
             warnings=tuple(map(summarize_anomaly, result.warnings)),
+            notes=(f"found anomalies that the consistency model allows: {permitted}",) if permitted else (),
         )
         if result.verdict is Verdict.INVALID:
             witness, cited = self._build_witness(result.anomalies)

@@ -8,6 +8,7 @@ from cluster.core.types import MS, SECOND
 from cluster.maelstrom.workloads.base import Workload
 from cluster.supervisor.own.history_checks import create_history_check
 from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
+from tests.cluster.router.tiny_node import Node
 
 CONVERGENCE_TIMEOUT_US = Workload.convergence_timeout_us
 
@@ -153,3 +154,12 @@ def test_final_reads_end_at_once_if_reads_are_local():
     began_us = store.lab.clock.lab_us
     assert finish(store.lab) == "ok"
     assert store.lab.clock.lab_us - began_us < SECOND
+
+
+def test_node_that_restarts_after_its_last_request_is_asked_for_an_id():
+    lab = Harness(lambda: Node().receive, nodes=1, workload="unique-ids")
+    run_workload(lab)
+    lab.nodes["n0"] = Node().receive
+    lab.engine.disconnect("n0")
+    lab.engine.connect("n0", 2, 101)
+    assert finish(lab) == "violated"

@@ -127,3 +127,13 @@ def test_topology_response_that_maelstrom_rejects_makes_the_run_vacuous(fields):
         workload="broadcast",
     )
     assert [problem.kind for problem in lab.problems] == [ProblemKind.UNSUPPORTED]
+
+
+def test_topology_waits_until_every_node_has_acknowledged_init():
+    nodes = iter([acknowledge_setup, lambda message: None])
+    lab = Harness(lambda: next(nodes), nodes=2, workload="broadcast")
+    lab.run(SECOND)
+    assert not lab.of_type(NodeReady)
+    lab.nodes["n1"] = acknowledge_setup
+    lab.write("n1", "c0", {"type": "init_ok", "in_reply_to": 1})
+    assert [event.node for event in lab.of_type(NodeReady)] == ["n0", "n1"]

@@ -7,6 +7,7 @@ import pytest
 from cluster.clock.lab_clock import LabClock
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
+from cluster.core.types import SECOND
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.maelstrom.control import Problem, ProblemKind
@@ -106,13 +107,12 @@ async def test_severity_of_a_problem_determines_the_verdict(severity, violated, 
     assert bool(view.traffic.result.vacuous_reason) == is_vacuous
 
 
-@pytest.mark.parametrize("has_fault", [False, True])
-async def test_timeouts_without_a_fault_suggest_a_lower_rate(has_fault):
+@pytest.mark.parametrize(("has_ended", "at_s", "has_note"), [(False, 60, False), (True, 4, False), (True, 60, True)])
+async def test_timeouts_without_a_recent_fault_suggest_a_lower_rate(has_ended, at_s, has_note):
     run = Run()
-    if has_fault:
-        run.partition(1, ends=False)
-    run.checkers.handle_event(TrafficCounted(0, timeouts=50, node_messages=1, drops_by_fault={1: 1}))
-    assert bool((await run.finish()).traffic.result.notes) != has_fault
+    run.partition(1, ends=has_ended)
+    run.checkers.handle_event(TrafficCounted(at_s * SECOND, timeouts=50, node_messages=1, drops_by_fault={1: 1}))
+    assert bool((await run.finish()).traffic.result.notes) == has_note
 
 
 async def test_store_that_accepts_no_write_is_vacuous():
