@@ -132,6 +132,7 @@ class Engine:
         handshake = self._initializer.handshakes.get(node)
         if lines:
             self._clients.silent_since_us.pop(node, None)
+            network.end_deferral(node)
         for line in lines:
             if line is None:
                 text = f"discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send smaller messages"

@@ -3,6 +3,9 @@
 In the *handshake*, the process receives `init`, which holds its node ID, and then the workload's *setup request*, if
 there is one, such as the broadcast topology. It must respond to both. The requests come from a reserved client, the
 *setup client*.
+
+Many nodes handle each message in its own thread, and would handle a peer's message before they know their ID if it came
+right behind `init`. The network therefore defers such messages until the node's first output.
 """
 
 from __future__ import annotations
@@ -18,6 +21,8 @@ from cluster.maelstrom.message import Body, InvalidMessage, Message, build_line,
 from cluster.maelstrom.network import Network
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.events import NodeReady
+
+_DEFERRAL_US: Micros = SECOND  # a node that has read `init` and stays silent for longer may be waiting for a peer
 
 
 @dataclass(slots=True)
@@ -162,6 +167,9 @@ class Initializer:
     def time_out_overdue(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Fail the handshakes that have timed out. For the nodes in `paused`, restart the timeout instead."""
         for node, handshake in list(self.handshakes.items()):
+            is_slow = self.has_sent_init and self._clock.lab_us - handshake.sent_us >= _DEFERRAL_US
+            if is_slow and not inspect_pipes(node).unread_lines:
+                self._network.end_deferral(node)
             if node in paused or handshake.is_waiting_for_peers:
                 handshake.sent_us = self._clock.lab_us
             elif handshake.request_type and self._clock.lab_us - handshake.sent_us >= self._timeout_us:

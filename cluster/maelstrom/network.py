@@ -55,6 +55,7 @@ class Inbox:
     Attributes:
         queued: The number of messages that are in flight, held or in `buffer`.
         buffer: The delivered messages that have not been written to the node's stdin yet.
+        deferred: While this is not None, it receives the messages from other nodes in place of `buffer`.
         progress_us: The last time at which the inbox had room or the receiver consumed a message.
     """
 
@@ -65,6 +66,7 @@ class Inbox:
         self.queued = 0
         self.queued_bytes = 0
         self.buffer = bytearray()
+        self.deferred: bytearray | None = None
         self.progress_us: Micros = 0
         self.last_input = 0
         self.last_input_us: Micros = 0
@@ -181,11 +183,23 @@ class Network:
                 link.busy_until_us = 0
 
     def set_connected(self, node: NodeId, is_up: bool) -> None:
-        """Connect or disconnect a node's process. In both cases, discard the buffer of its inbox."""
+        """Connect or disconnect a node's process. In both cases, discard the buffer of its inbox.
+
+        A new process gets no messages from other nodes until `end_deferral`.
+        """
+        self.end_deferral(node)
         inbox = self.inboxes[node]
         inbox.consume(len(inbox.buffer), self._clock.lab_us)
         inbox.is_up = is_up
+        inbox.deferred = bytearray() if is_up else None
         self.throttled.pop(node, None)
+
+    def end_deferral(self, node: NodeId) -> None:
+        inbox = self.inboxes[node]
+        if inbox.deferred:
+            inbox.buffer += inbox.deferred
+            self.writable.add(node)
+        inbox.deferred = None
 
     def _link_of(self, message: Message) -> Link:
         link = self.links.get((message.sender, message.dest))
@@ -366,7 +380,9 @@ class Network:
         self._reads += inbox.is_handling_read
         if message.is_logged:
             self.log.update(message, MESSAGE_DELIVERED)
-        if inbox.is_node:
+        if inbox.deferred is not None and link.source.is_node:
+            inbox.deferred += message.line + b"\n"
+        elif inbox.is_node:
             inbox.buffer += message.line
             inbox.buffer.append(10)
             self.writable.add(inbox.name)

@@ -137,3 +137,19 @@ def test_topology_waits_until_every_node_has_acknowledged_init():
     lab.nodes["n1"] = acknowledge_setup
     lab.write("n1", "c0", {"type": "init_ok", "in_reply_to": 1})
     assert [event.node for event in lab.of_type(NodeReady)] == ["n0", "n1"]
+
+
+@pytest.mark.parametrize("waits_for_peer", [False, True])
+def test_peer_messages_wait_until_a_new_process_has_handled_init(waits_for_peer):
+    lab = Harness()
+    lab.nodes["n1"] = lambda message: None
+    lab.engine.connect("n1", 2, 101)
+    lab.write("n0", "n1", {"type": "gossip"})
+    lab.run(500 * MS)
+    assert [body["type"] for body in lab.bodies("n1")] == ["init"]
+    if waits_for_peer:
+        lab.run(SECOND)
+    else:
+        lab.write("n1", "c0", {"type": "init_ok", "in_reply_to": 1})
+    assert [body["type"] for body in lab.bodies("n1")] == ["init", "gossip"]
+    assert lab.engine.network.inboxes["n1"].queued == 0
