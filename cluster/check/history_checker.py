@@ -143,8 +143,7 @@ def check_history(
 def _count_never_succeeded(operations: Operations) -> dict[str, int]:
     """Count the completions of each operation type that has no success.
 
-    Jepsen's `stats` checker reports such a test as unknown. Here it is only a warning, because the history is still
-    linearizable, and Knossos and Porcupine report it as such.
+    Such a history is still linearizable. The caller decides whether it is unknown, as in Jepsen's `stats` checker.
     """
     keys = operations.by_key.values()
     unsuccessful = Counter(o.name for key in keys for o in key if o.outcome in ("fail", "info"))

@@ -43,8 +43,8 @@ KV_FUNCTIONS = {
 }
 _TRANSACTION_STEPS = ("r", "w", "append")  # the operations within a transaction
 MODELS = {"register": REGISTER_FUNCTIONS, "cas-register": REGISTER_FUNCTIONS, "kv": KV_FUNCTIONS}
-# The error codes of a compare-and-set that found another value or none: ours, and Maelstrom's `[:code "text"]`.
-_REFUSAL_CODE = re.compile(rf'[\[:"]*(?:{NOT_SWAPPED}|precondition-failed|key-does-not-exist)(?![\w-])')
+# Maelstrom's errors, `[:code "text"]`, for a compare-and-set that found another value or none.
+_REFUSAL_CODE = re.compile(r'[\[:"]*(?:precondition-failed|key-does-not-exist)(?![\w-])')
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
@@ -314,7 +314,7 @@ class _OperationBuilder:
             self.ok_count += 1
             self._record_result(operation, entry)
         elif entry.error and entry.kind == "fail" and operation.f == "cas":
-            operation.is_refused = _REFUSAL_CODE.match(entry.error) is not None
+            operation.is_refused = entry.error == NOT_SWAPPED or _REFUSAL_CODE.match(entry.error) is not None
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
         """Check the value of an `ok` completion, and store it in `operation` if that is a read."""

@@ -118,7 +118,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
     "--consistency-models",
     "consistency_models",
     metavar="MODELS",
-    help=f"Comma-separated consistency models for transactions: {', '.join(consistency.MODELS)}.  "
+    help=f"Comma-separated consistency models for transactions: {consistency.MODELS_HINT}.  "
     f"[default: {consistency.DEFAULT_MODEL}]",
 )
 @click.option(

@@ -55,10 +55,10 @@ def test_linearizable(tmp_path: Path, capsys: pytest.CaptureFixture[str], seen: 
 
 
 REFUSED = """\
-{:process 0, :type :invoke, :f :write, :value [7 1]}
-{:process 0, :type :ok, :f :write, :value [7 1]}
-{:process 1, :type :invoke, :f :cas, :value [7 [1 2]]}
-{:process 1, :type :fail, :f :cas, :value [7 [1 2]], :error ERROR}
+{:process 0, :type :invoke, :f :write, :value 1}
+{:process 0, :type :ok, :f :write, :value 1}
+{:process 1, :type :invoke, :f :cas, :value [1 2]}
+{:process 1, :type :fail, :f :cas, :value [1 2], :error ERROR}
 """
 
 
@@ -79,7 +79,7 @@ def test_warnings_leave_the_history_linearizable(tmp_path, capsys, error, is_ref
     assert report["verdict"] == "linearizable"
     expected = {"never-succeeded": {"f": "cas"}}
     if is_refusal:
-        expected["unexplained-refusal"] = {"key": "7", "expect": "1", "line": 3, "evidence_line": 1}
+        expected["unexplained-refusal"] = {"key": "", "expect": "1", "line": 3, "evidence_line": 1}
     assert {warning["name"]: warning["details"] for warning in report["warnings"]} == expected
 
 
@@ -93,7 +93,7 @@ def test_warnings_are_printed(tmp_path, capsys):
     assert check(tmp_path, REFUSED.replace("ERROR", ":precondition-failed")) == 0
     out = " ".join(capsys.readouterr().out.split())
     assert "warning: never-succeeded: no cas succeeded in 1 attempt" in out
-    assert "(line 3) was refused, although key 7 had held the expected value 1 since the write on line 1" in out
+    assert "(line 3) was refused, although the register had held the expected value 1 since the write on line 1" in out
 
 
 def test_violation_is_reported_with_a_diagram(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

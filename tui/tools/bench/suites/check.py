@@ -311,4 +311,4 @@ def _summarize_rounds(results: list[CheckTimes], memory_mb: float) -> dict[str, 
 
 def _format_row(label: str, summary: dict[str, float | int | list[str]]) -> list[str]:
     columns = ("read_ms", "judge_ms", "judge_ms_max", "falsified_ms", "steps_max", "memory_mb")
-    return [label, *(str(summary[column]) for column in columns)]
+    return [label, *(f"{summary[column]:g}" for column in columns)]
