@@ -17,7 +17,6 @@ import gc
 from collections import deque
 from collections.abc import Iterator
 
-from cluster.check.invariants.gossip_convergence import GossipConvergence
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
@@ -108,12 +107,9 @@ class SteppedRun:
             if world.turn_recorder is not None:
                 world.turn_recorder.flush()
 
-    def _has_violated(self, check_name: str) -> bool:
-        return any(violation.check_name == check_name for _, violation in self.violations)
-
     def _record_violation(self, violation: Violation) -> None:
         world = self.world
-        if self._has_violated(violation.check_name):
+        if any(known.check_name == violation.check_name for _, known in self.violations):
             return
         self.violations.append((world.steps, violation))
         event = CheckStatusChanged(world.now, violation.check_name, "violated", violation.evidence, 1, violation.detail)
@@ -172,8 +168,8 @@ class SteppedRun:
         if not auditor.finished:
             evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
             raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))
-        # The checker reports a violation if a node stops making progress.
-        while not (world.gossip_checker.is_converged or self._has_violated(GossipConvergence.name)):
+        # The checker reports a violation if a node stops making progress. After any violation, it may never converge.
+        while not (world.gossip_checker.is_converged or self.violations):
             yield _STEPS_BETWEEN_CHECKS
         world.checker.finish()
         # Raised last, so that a run that also fails another check keeps the violation that its repro names.

@@ -7,6 +7,7 @@ Otherwise raise `SIMULATOR_REVISION`, and replace each file by the one that `fau
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.commands.settings import bug_settings
 from cluster.core.raft import descriptions
@@ -40,6 +41,13 @@ def test_repro_replays_exactly_even_with_reworded_messages(name):
     outcome, same = replay(CORPUS[name])
     assert same
     assert outcome.violation.check_name == CORPUS[name].monitor
+
+
+@pytest.mark.parametrize("name", ["purge_tombstones_early", "ack_before_fsync", "retry_without_session"])
+def test_run_that_keeps_going_ends_and_reports_the_same_violation(name):
+    outcome = run(replace(CORPUS[name].setup, keep_going=True))
+    assert outcome.violation.check_name == CORPUS[name].monitor
+    assert CORPUS[name].at_step <= outcome.at_step < outcome.steps
 
 
 def test_rewording_changes_neither_verdict_nor_trace_under_transfers_and_throttling(request):
