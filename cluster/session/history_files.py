@@ -166,6 +166,10 @@ def _check_registers(
     _reject_unused_options(history.display_name, REGISTER_WORKLOAD, options)
     with observer.loading():
         operations = _load_registers(history, options, observer)
+    pending = next((one for key in operations.by_key.values() for one in key if not one.outcome), None)
+    if pending is not None and history.recorded_workload is None:
+        location = f"{history.display_name}:{pending.line}"
+        observer.warn(f"{location}: this operation has no result record, so the file may be truncated")
     starts_empty = history.recorded_workload is not None or history.is_maelstrom
     initial = None if starts_empty and options.initial == UNSTATED else options.initial
     report_progress = observer.start_register_check(operations.count)

@@ -73,8 +73,6 @@ _REASON_TEXTS = {
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",
     Reason.TOO_MANY_SUMS: "the adds with unknown outcomes have too many possible sums; use smaller deltas",
     Reason.REPEATED_WRITES: "a value was written to the same key twice, so that key was not checked; use unique values",
-    Reason.UNORDERED_WRITES: "no anomaly was found, but a valid write order could not be determined; "
-    "read each key before writing it, so that the history shows the order",
 }
 # Templates for a `Dependency`, by kind and basis. The basis says how the order of two values of a key is known.
 _DEPENDENCY_TEMPLATES: dict[tuple[str, Basis | None], str] = {

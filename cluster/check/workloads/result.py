@@ -38,7 +38,6 @@ class Reason(StrEnum):
     TOO_MANY_IDS = "too-many-ids"  # the history has too many generated IDs to compare
     TOO_MANY_SUMS = "too-many-sums"  # additions with unknown outcomes allow too many possible counter values
     REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
-    UNORDERED_WRITES = "unordered-writes"  # no anomaly was found, but neither was a valid order of the writes
 
 
 class Basis(StrEnum):

@@ -206,9 +206,10 @@ def test_witness_may_have_huge_numbers(tmp_path, operations, options):
     assert check(tmp_path, json_history(*operations), *options) == 1
 
 
+@pytest.mark.parametrize("f", ["generate", "read"])
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_history_cut_inside_its_last_operation_is_reported(tmp_path, capsys, layout):
-    history = jepsen_history("generate | nil | 1", "generate | nil | 234", layout=layout)
+def test_history_cut_inside_its_last_operation_is_reported(tmp_path, capsys, layout, f):
+    history = jepsen_history(f"{f} | nil | 1", f"{f} | nil | 234", layout=layout)
     last_line = history.rindex("\n", 0, -1) + 1
     for end in range(last_line, len(history.rstrip())):
         code = check(tmp_path, history[:end])
