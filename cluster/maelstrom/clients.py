@@ -199,6 +199,7 @@ class Clients:
             self._warn(message, "duplicate", f"ignored a duplicate response to {name} request {number}")
 
     def _warn(self, response: Message, code: str, text: str) -> None:
+        """Report a warning. For a malformed response, `code` is the operation's name."""
         text = f"{response.sender}: {text}" + (f" (m{response.id})" if response.id else "")
         self._outbox.report_problem(response.sender, code, text, ProblemKind.WARNING)
 
@@ -218,12 +219,12 @@ class Clients:
                 )
             value = self._workload.complete(request.client, operation, body)
         except InvalidMessage as error:
-            self._warn(message, f"invalid {operation.f}", str(error))
+            self._warn(message, operation.f, str(error))
             self._complete(request, "fail" if operation.is_read else "info", error=INVALID_RESPONSE)
             return
         flaw = "" if self._allows_extra_fields else describe_extra_field(body)
         if flaw:
-            self._warn(message, f"invalid {operation.f}", flaw)
+            self._warn(message, operation.f, flaw)
         self._complete(request, "ok", value, flaw or ("late response" if request.on_done is None else ""))
 
     def _handle_error(self, request: _Request, message: Message, code: Any) -> None:

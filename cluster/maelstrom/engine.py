@@ -248,12 +248,10 @@ class Engine:
             self.outbox.emit(event)
         if self._finish_request is not None and self._final_reads is None and self._generator.is_idle:
             self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
-            nodes = sorted_by_number(self._nodes)
-            self._final_reads = FinalReads(
-                self._workload, self._clients, nodes, self._latency_us, self._clock, self._end_final_reads
-            )
             if self._workload.reads_every_node and self.network.reads_cause_messages:
-                self._final_reads.skip_to_last_round()
+                self._start_final_reads(self._end_single_round).skip_to_last_round()
+            else:
+                self._start_final_reads(self._end_final_reads)
 
     def _report_congestion(self) -> None:
         for node, inbox in self.network.throttled.items():
@@ -314,7 +312,27 @@ class Engine:
                 assert isinstance(command, user_nodes.Interception), "the supervisor runs all other commands"
                 self.outbox.send(Response(request_id, True, self._interceptor.execute(command)))
 
-    def _end_final_reads(self) -> None:
+    def _start_final_reads(self, on_done: Callable[[bool], None]) -> FinalReads:
+        nodes = sorted_by_number(self._nodes)
+        self._final_reads = FinalReads(self._workload, self._clients, nodes, self._latency_us, self._clock, on_done)
+        return self._final_reads
+
+    def _end_single_round(self, has_converged: bool) -> None:
+        """Read again if seq-kv may have caused a stale read. It does so at random, so that proves no loss of data."""
+        if has_converged or not self.network.inboxes["seq-kv"].last_input:
+            self._end_final_reads(has_converged)
+        else:
+            self._start_final_reads(self._end_repeated_rounds)
+
+    def _end_repeated_rounds(self, has_converged: bool) -> None:
+        if has_converged:
+            text = (
+                "a final read was stale until it was repeated, which Maelstrom rejects; write to seq-kv before reading"
+            )
+            self.outbox.report_problem("", "stale", text, ProblemKind.WARNING)
+        self._end_final_reads(has_converged)
+
+    def _end_final_reads(self, _has_converged: bool) -> None:
         self._clients.abandon_timed_out()
         self.unconfirmed_finish_request = self._finish_request
         self._finish_request = None

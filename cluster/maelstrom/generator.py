@@ -66,7 +66,7 @@ class Generator:
 
 
 class FinalReads:
-    """Runs the rounds of final reads, and then calls `on_done`.
+    """Runs the rounds of final reads, and then tells `on_done` whether the nodes have converged.
 
     The deadline is the workload's `convergence_timeout_us` from now, plus `latency_us` (the network latency) for each
     node. If the running nodes have not converged by then, one last round runs.
@@ -82,7 +82,7 @@ class FinalReads:
         nodes: Sequence[NodeId],
         latency_us: Micros,
         clock: Clock,
-        on_done: Callable[[], None],
+        on_done: Callable[[bool], None],
     ) -> None:
         self._workload = workload
         self._clients = clients
@@ -100,7 +100,7 @@ class FinalReads:
         """Read only once, at the deadline, as Maelstrom does.
 
         Use this if a read can change a node's state. Repeated reads would then hide a node that never catches up by
-        itself, such as one that reads a stale value from seq-kv.
+        itself.
         """
         self._round_due_us = self._deadline_us
 
@@ -123,8 +123,9 @@ class FinalReads:
             self._continue_round(self._waiting.pop())
         if self._rounds:
             return
-        if self._is_last_round or self._has_converged():
-            self._on_done()
+        has_converged = self._has_converged()
+        if has_converged or self._is_last_round:
+            self._on_done(has_converged)
         else:
             self._round_due_us = now_us + _ROUND_INTERVAL_US
 

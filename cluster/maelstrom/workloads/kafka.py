@@ -62,7 +62,8 @@ class Kafka(Workload):
             or list(consumer.positions) != keys
             or self._rng.random() < _REASSIGN_PROBABILITY
         ):
-            return self._assign_logs(client, {key: self._committed.get(key, 0) for key in keys})
+            # A node may list -1 for a log without a commit. Maelstrom never polls a negative offset.
+            return self._assign_logs(client, {key: max(0, self._committed.get(key, 0)) for key in keys})
         if choice < 0.55:
             return _build_list_committed(keys)
         if choice < 0.7 and consumer.uncommitted:

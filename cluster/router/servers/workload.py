@@ -151,7 +151,7 @@ class ServerWorkload:
         leaders = [leader for leader in self._roles.leaders if leader in self._servers]
         return leaders[self._rng.randrange(len(leaders))] if leaders else None
 
-    def _end_final_reads(self) -> None:
+    def _end_final_reads(self, _has_converged: bool) -> None:
         self._clients.abandon_timed_out()
         self._final_reads = None
         self.is_finished = True

@@ -195,7 +195,7 @@ class UserNodeCheckers(Checkers):
             self.report_problem(Problem("", ProblemKind.WARNING, text))
         for line in self._successes.last_failures.values():
             if line.error == INVALID_RESPONSE:
-                warning = self._warnings.get((line.node, f"invalid {line.f}"))
+                warning = self._warnings.get((line.node, line.f))
                 text = describe_failed_type(line) + (f": {warning.text}" if warning else "")
                 self._fail_check(PROTOCOL, Problem(line.node, ProblemKind.VIOLATION, text))
         now = now_us()

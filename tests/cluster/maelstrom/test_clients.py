@@ -205,3 +205,17 @@ def test_final_reads_try_a_cas_if_none_has_succeeded():
     is_contended = False
     lab.command("finish")
     assert [line.is_final for line in lab.history if (line.f, line.kind) == ("cas", "ok")] == [True]
+
+
+def test_negative_committed_offset_is_not_polled():
+    def create_node():
+        node = Node()
+        node.store.list_committed_offsets = lambda body: {"offsets": dict.fromkeys(body["keys"], -1)}
+        return node.receive
+
+    lab = Harness(create_node, nodes=1, workload="kafka", max_writes_per_key=4)
+    lab.engine.set_rate(500)
+    lab.run(2 * SECOND)
+    assert (
+        min(offset for body in lab.bodies("n0") if body["type"] == "poll" for offset in body["offsets"].values()) == 0
+    )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from cluster.core.types import MS, SECOND
@@ -137,15 +139,41 @@ class SeqKvCounter:
         return reply(request) if is_add else reply(request, value=self._total + response.get("value", 0))
 
 
-@pytest.mark.parametrize(("syncs", "states"), [(True, {"ok"}), (False, {"ok", "violated"})])
-def test_repeated_final_reads_do_not_hide_a_stale_read_of_seq_kv(syncs, states):
+@pytest.mark.parametrize(("syncs", "warning_counts"), [(True, {0}), (False, {0, 1})])
+def test_stale_final_read_of_seq_kv_is_a_warning(syncs, warning_counts):
     found = set()
     for seed in range(8):
         lab = Harness(lambda: SeqKvCounter(syncs).receive, nodes=2, seed=seed, workload="g-counter")
         run_workload(lab)
-        found.add(finish(lab))
-        assert sum(line.is_final for line in lab.history) == 4
-    assert found == states
+        assert finish(lab) == "ok"
+        assert (sum(line.is_final for line in lab.history) > 4) == bool(lab.problems)
+        found.add(len(lab.problems))
+    assert found == warning_counts
+
+
+def test_repeated_reads_do_not_repair_a_node_that_fetches_only_after_a_read():
+    def create_node():
+        elements = set()
+
+        def receive(message):
+            body = message["body"]
+            node = message["dest"]
+            if body["type"] == "fetch":
+                return {"src": node, "dest": message["src"], "body": {"type": "state", "elements": list(elements)}}
+            if body["type"] == "state":
+                return elements.update(body["elements"])
+            if body["type"] == "read":
+                fetch = {"src": node, "dest": "n1" if node == "n0" else "n0", "body": {"type": "fetch"}}
+                lab.engine.receive(node, [json.dumps(fetch).encode()])
+                return reply(message, value=list(elements))
+            elements.update([body["element"]] if "element" in body else [])
+            return reply(message)
+
+        return receive
+
+    lab = Harness(create_node, nodes=2, workload="g-set", latency_us=100 * MS)
+    run_workload(lab)
+    assert finish(lab) == "violated"
 
 
 def test_final_reads_end_at_once_if_reads_are_local():
