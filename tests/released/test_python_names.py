@@ -3,6 +3,7 @@
 import asyncio
 import importlib
 import random
+import runpy
 import tempfile
 from pathlib import Path
 from pkgutil import resolve_name, walk_packages
@@ -125,11 +126,11 @@ def test_released_struct_keeps_its_field_names(name):
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
-def test_star_import_includes_released_names(release):
+def test_star_import_includes_released_names(release, tmp_path):
     names = [name.split(":") for name in read_names(release) if name.startswith(("scenarios.", "cluster."))]
     for module in {module for module, _ in names}:
-        imported = {}
-        exec(f"from {module} import *", imported)  # noqa: S102
+        (tmp_path / "user.py").write_text(f"from {module} import *")
+        imported = runpy.run_path(str(tmp_path / "user.py"))
         missing = {name for each, name in names if each == module and "." not in name} - imported.keys()
         assert missing == set(), module
 

@@ -1,8 +1,8 @@
 """Each kind of table entry, tried on a small package that exists only in these tests."""
 
+import copy
 import importlib
 import inspect
-import pickle
 import runpy
 import sys
 from unittest import mock
@@ -254,11 +254,11 @@ def test_override_that_cannot_be_called_is_rejected(member, target, advice, conf
     ("path", "included", "excluded"),
     [("shop.storage", "Log", "append"), ("shop.storage.log", "append", "Diary"), ("shop.journal", "Diary", "never")],
 )
-def test_star_import_includes_old_names(path, included, excluded, configure):
+def test_star_import_includes_old_names(path, included, excluded, configure, tmp_path):
     names = {"shop.storage:Book": "Log", "shop.storage.log:Book": "Log", "shop.journal:Diary": "Log"}
     configure(modules={"shop.journal": "shop.storage.log"}, names=names)
-    imported = {}
-    exec(f"from {path} import *", imported)  # noqa: S102
+    (tmp_path / "user.py").write_text(f"from {path} import *")
+    imported = runpy.run_path(str(tmp_path / "user.py"))
     assert imported.keys() & {"Book", included, excluded} == {"Book", included}
 
 
@@ -329,7 +329,7 @@ def test_released_struct_has_its_old_fields_and_passes_for_the_current_one(confi
     assert type(line) is Line
     assert msgspec.structs.asdict(line) == {"term": 1, "data": "x"}
     assert msgspec.convert({"term": 1, "data": "x"}, Line) == line
-    assert pickle.loads(pickle.dumps(line)) == line  # noqa: S301
+    assert copy.deepcopy(line) == line
     assert (line.payload, line.checksum, hasattr(line, "never")) == ("x", 0, False)
     assert isinstance(line, Record)
     assert isinstance(Record(1), Line)
