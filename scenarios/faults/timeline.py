@@ -39,6 +39,7 @@ from scenarios.spec.parts import Trigger
 
 TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
 VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant
+WARNINGS_MAX = 6  # further steps without effect are only counted
 
 
 def _resolve_to_itself(target: str) -> tuple[str, ...]:
@@ -333,11 +334,14 @@ class Timeline:
 
     def describe_ineffective_steps(self) -> list[str]:
         """Return a warning for each step of the spec that lacked some of its effect and was not declined."""
-        return [
+        warnings = [
             f"the fault `{fault_name(step.fault.do)} {step.fault.target}` {problem}"
             for step in self._steps
             if not (step.is_manual or self._needs_approval(step)) and (problem := self._describe_missing_effect(step))
         ]
+        if (omitted := len(warnings) - WARNINGS_MAX) > 0:
+            return [*warnings[:WARNINGS_MAX], f"other faults that had no effect: {omitted}"]
+        return warnings
 
     def _describe_missing_effect(self, step: FaultStep) -> str:
         fault = step.fault

@@ -442,3 +442,9 @@ async def test_steps_without_effect_are_described(tmp_path):
         "the fault `drop_response redis > w1` affected no operation with order o2",
         "the fault `pause w5` started after the clients had finished",
     ]
+
+
+def test_many_steps_without_effect_are_counted(tmp_path):
+    faults = (Fault(on="trace:restart@w1", do="kill", target=f"n{nth}", nth=nth) for nth in range(1, 51))
+    *listed, summary = timeline_of(Kernel(), tmp_path, *faults).describe_ineffective_steps()
+    assert (len(listed), summary) == (6, "other faults that had no effect: 44")
