@@ -95,8 +95,8 @@ CHALLENGES = {
     "6a-single-node-transactions": Challenge(
         _TXN.format(1, "read-uncommitted"),
         "available_txn.py",
-        # A missing key reads as 0, which no transaction wrote.
-        Bug("[None, None]", "[None, 0]", "txn-rw-register"),
+        # Reads return a string, which no transaction wrote.
+        Bug("writes[key] = value", "writes[key] = str(value)", "txn-rw-register"),
     ),
     "6b-read-uncommitted-transactions": Challenge(
         _TXN.format(2, "read-uncommitted") + " --nemesis partition",

@@ -30,7 +30,12 @@ from cluster.check.workloads.result import Anomaly, AnomalyLog, Basis, Reason, R
 from cluster.check.workloads.txn.cycles import find_cycles
 from cluster.check.workloads.txn.graph import Graph
 from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
-from cluster.check.workloads.txn.rw_register import add_realtime_overwrites, analyze_register, observed_values
+from cluster.check.workloads.txn.rw_register import (
+    add_realtime_overwrites,
+    analyze_register,
+    observed_values,
+    replace_default_values,
+)
 from cluster.check.workloads.txn.schedule import SearchOutcome, search_for_schedule
 from cluster.check.workloads.txn.shrinking import shrink_history
 from cluster.check.workloads.txn.transactions import parse_transactions
@@ -66,6 +71,7 @@ class _Checker:
         self._models = [MODELS[name] for name in model_names]
         self._has_lists = is_list_append
         self._transactions, self._keys = parse_transactions(operations, "append" if is_list_append else "w")
+        self._warnings = [] if is_list_append else replace_default_values(self._keys)
         self._graph = Graph(self._transactions)
         self._orders_added = {""}
         self._unordered_writes: dict[Hashable, UnorderedWrites] = {}
@@ -83,16 +89,17 @@ class _Checker:
         prohibited.sort(key=lambda anomaly: _REPORT_ORDER.index(_base_name(anomaly)))
         permitted = {anomaly.name for anomaly in found + cycles} - {anomaly.name for anomaly in prohibited}
 
+        for name in self._model_names:
+            if not MODELS[name].prohibited:
+                self._warnings.append(Anomaly("unchecked-model", (), {"model": name}))
         reason = None
-        warnings = [
-            Anomaly("unchecked-model", (), {"model": name}) for name in self._model_names if not MODELS[name].prohibited
-        ]
         if not prohibited:
-            warnings += [Anomaly("unproven-cycle", each.operations, {"cycle": each.name}) for each in unproven_cycles]
+            for cycle in unproven_cycles:
+                self._warnings.append(Anomaly("unproven-cycle", cycle.operations, {"cycle": cycle.name}))
             reason = self._find_inconclusive_reason(permitted)
         for name in self._model_names:
             if not prohibited and reason is None:
-                self._check_write_order(name, prohibited, warnings)
+                prohibited = self._check_write_order(name)
 
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
@@ -102,7 +109,7 @@ class _Checker:
             build_result(prohibited, reason, metrics),
             consistency=self._model_names,
             permitted=tuple(sorted(permitted)),
-            warnings=tuple(warnings),
+            warnings=tuple(self._warnings),
         )
 
     def _find_cycles(self) -> tuple[list[Anomaly], list[Anomaly]]:
@@ -160,8 +167,8 @@ class _Checker:
         # An anomaly that the models permit, such as a dirty read, also shows that transactions interacted.
         return None if self._graph.has_dependencies() or permitted else Reason.NO_DEPENDENCY
 
-    def _check_write_order(self, model_name: str, prohibited: list[Anomaly], warnings: list[Anomaly]) -> None:
-        """Add an anomaly if no order of the writes satisfies the model, or a warning if that remains open."""
+    def _check_write_order(self, model_name: str) -> list[Anomaly]:
+        """Return an anomaly if no order of the writes satisfies the model. Add a warning if that remains open."""
 
         def has_no_order(operations: list[Operation]) -> bool:
             checker = _Checker(operations, (model_name,), is_list_append=self._has_lists)
@@ -171,9 +178,10 @@ class _Checker:
         outcome = self._try_to_order_writes(MODELS[model_name])
         if outcome is SearchOutcome.IMPOSSIBLE:
             witness = shrink_history(self._transactions, has_no_order, has_lists=self._has_lists)
-            prohibited.append(Anomaly("no-valid-order", witness, {"model": model_name}))
-        elif outcome is SearchOutcome.LIMIT_REACHED:
-            warnings.append(Anomaly("write-order-unchecked", (), {"model": model_name}))
+            return [Anomaly("no-valid-order", witness, {"model": model_name})]
+        if outcome is SearchOutcome.LIMIT_REACHED:
+            self._warnings.append(Anomaly("write-order-unchecked", (), {"model": model_name}))
+        return []
 
     def _try_to_order_writes(self, model: Model) -> SearchOutcome:
         """Search for an order of the writes that satisfies `model`, since the reads may leave some writes unordered."""
@@ -188,6 +196,7 @@ class _Checker:
         self._add_order_edges("realtime")
         self._add_order_edges(model.order)
         attempts = dict.fromkeys([("realtime", False), ("realtime", is_snapshot), (model.order, is_snapshot)])
+        outcome = SearchOutcome.LIMIT_REACHED
         for order, has_snapshots in attempts:
             outcome = search_for_schedule(
                 self._graph, self._unordered_writes.values(), order, is_snapshot_isolation=has_snapshots

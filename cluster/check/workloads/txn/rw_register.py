@@ -14,9 +14,9 @@ Each dependency is an edge of the graph: from a writer to a later writer (ww), f
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 
-from cluster.check.workloads.result import AnomalyLog, Basis
+from cluster.check.workloads.result import Anomaly, AnomalyLog, Basis
 from cluster.check.workloads.txn.graph import RW_REALTIME, WR, WW, EdgeLabel, Graph
 from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_updates, check_origin
@@ -25,6 +25,23 @@ from cluster.check.workloads.values import value_of
 # The most edges that `add_realtime_overwrites` adds from one reader directly to writers. The limit keeps the graph
 # linear in size. If an edge is omitted, only the search for a schedule can notice the anomaly.
 _DIRECT_EDGES_MAX = 8
+_DEFAULT_VALUES = (0, -1, "")  # what programs commonly return for an absent key, such as Go's zero values
+
+
+def replace_default_values(keys: Sequence[KeyHistory]) -> list[Anomaly]:
+    """If the system always returns one default value instead of null, turn it into null and return a warning."""
+    unwritten = [(history, read) for history in keys for read in history.reads if read.value not in history.writers]
+    # A system that also returns null distinguishes the two values, so the other one is `never-written`.
+    if len({read.value for _, read in unwritten}) != 1:
+        return []
+    history, first = unwritten[0]
+    if first.value not in _DEFAULT_VALUES:
+        return []
+    details = {"key": value_of(history.key), "value": first.value}
+    warning = Anomaly("default-value", (first.reader.operation,), details, count=len(unwritten))
+    for _, read in unwritten:
+        read.value = None
+    return [warning]
 
 
 def observed_values(history: KeyHistory) -> Iterable[Hashable]:

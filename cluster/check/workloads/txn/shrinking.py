@@ -6,7 +6,7 @@ rest has no valid order, it proves that the whole history has none.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
 import msgspec
@@ -17,12 +17,15 @@ from cluster.check.workloads.values import identify
 
 _TRIALS_MAX = 200
 
+_Write = tuple[Hashable, Hashable]  # a key and a value
+
 
 def shrink_history(
     transactions: Sequence[Transaction], has_no_order: Callable[[list[Operation]], bool], *, has_lists: bool
 ) -> tuple[Operation, ...]:
     """Remove ever smaller runs of transactions while `has_no_order` holds, and return the operations that remain."""
     kept = [transaction for transaction in transactions if transaction.is_committed]
+    writes = _collect_writes(transactions)
     trials_left = _TRIALS_MAX
     size = len(kept)
     while size > 1:
@@ -30,14 +33,17 @@ def shrink_history(
         for start in reversed(range(0, len(kept), size)):
             candidate = kept[:start] + kept[start + size :]
             trials_left -= 1
-            if trials_left >= 0 and has_no_order(_isolate(candidate, has_lists)):
+            if trials_left >= 0 and has_no_order(_erase(candidate, writes - _collect_writes(candidate), has_lists)):
                 kept = candidate
     return tuple(transaction.operation for transaction in kept)
 
 
-def _isolate(transactions: list[Transaction], has_lists: bool) -> list[Operation]:
-    """Return the operations of `transactions`, without their reads of other transactions' writes."""
-    written = {(key, value) for each in transactions for key, values in each.writes.items() for value in values}
+def _collect_writes(transactions: Sequence[Transaction]) -> set[_Write]:
+    return {(key, value) for each in transactions for key, values in each.writes.items() for value in values}
+
+
+def _erase(transactions: list[Transaction], writes: set[_Write], has_lists: bool) -> list[Operation]:
+    """Return the operations of `transactions`, without their reads of `writes`."""
     operations = []
     for transaction in transactions:
         operation = transaction.operation
@@ -47,8 +53,8 @@ def _isolate(transactions: list[Transaction], has_lists: bool) -> list[Operation
             if name != "r" or value is None or operation.outcome != "ok":
                 steps.append(step)
             elif has_lists:
-                steps.append((name, key, [each for each in value if (identify(key), identify(each)) in written]))
-            elif (identify(key), identify(value)) in written:
+                steps.append((name, key, [each for each in value if (identify(key), identify(each)) not in writes]))
+            elif (identify(key), identify(value)) not in writes:
                 steps.append(step)
         operations.append(msgspec.structs.replace(operation, value=steps, result=steps))
     return operations

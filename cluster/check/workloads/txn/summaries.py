@@ -14,6 +14,7 @@ TRANSACTION_TEMPLATES = {
     "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
     "non-repeatable-read": "another transaction changed key {key} between two reads of one transaction: {values}",
     "no-valid-order": "no order of these transactions explains their reads under model {model}",
+    "default-value": "a read of key {key} returned {value} instead of null, so that value counts as the initial state",
     "unproven-cycle": "Elle reports {cycle} for these transactions, but the lists have forked, "
     "so the order of their appends is not known",
     "unchecked-model": "isolation was not checked for model {model}, because Elle defines no anomalies for it",

@@ -33,7 +33,7 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
     is_committed: bool
 
 
-class Read(msgspec.Struct, frozen=True, gc=False):
+class Read(msgspec.Struct, gc=False):
     """A read by an acknowledged transaction.
 
     `prior_write_count` counts that transaction's earlier writes to the key.

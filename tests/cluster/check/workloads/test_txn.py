@@ -203,6 +203,20 @@ def test_g_single_is_found_among_long_forks_despite_the_work_limit(
     assert result.permitted == (() if has_single else ("G-nonadjacent",))
 
 
+@pytest.mark.parametrize("default", ["0", "-1", '""'])
+def test_default_value_counts_as_the_initial_state(default: str) -> None:
+    operations = build_history(calls_of([f"r x {default}; w x 1", "r x 1", f"r x {default}"]))
+    result = check(REGISTERS, operations, SERIALIZABLE)
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["default-value"])
+    assert anomaly_names(check(REGISTERS, operations, STRICT)) == {"G-single-realtime"}
+
+
+@pytest.mark.parametrize("other_read", ["r y null", "r y -1"])
+def test_zero_is_never_written_unless_it_is_the_only_default(other_read: str) -> None:
+    result = check(REGISTERS, build_history(calls_of([f"r x 0; w x 1; {other_read}"])), UNCOMMITTED)
+    assert anomaly_names(result) == {"never-written"}
+
+
 def test_history_without_dependencies_is_vacuous() -> None:
     result = check(REGISTERS, build_history(calls_of(["w x 1; r x 1", "r y null"])), SERIALIZABLE)
     assert (result.verdict, result.reason) == (Verdict.VACUOUS, Reason.NO_DEPENDENCY)
