@@ -15,6 +15,7 @@ from itertools import groupby
 from pathlib import Path
 from shlex import quote
 
+from cluster.check.workloads import counters
 from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
@@ -165,6 +166,7 @@ def _limits() -> Iterator[str]:
             f"{limits.HISTORY_PREAMBLE_RECORDS_MAX:,}",
         ),
         ("History", "digits in a key or value", f"{limits.HISTORY_VALUE_DIGITS_MAX:,}"),
+        ("History", "digits in a counter's delta", f"{counters._DELTA_DIGITS_MAX:,}"),
         ("History", "digits in `time`, `index` or `process`", str(limits.NUMBER_DIGITS_MAX)),
         ("File in a run directory", "size", size(limits.RUN_FILE_BYTES_MAX)),
         ("File in a run directory", "lines", f"{limits.RUN_FILE_LINES_MAX:,}"),
