@@ -3,7 +3,8 @@
 A record is one invocation or completion, such as `{"process": 0, "type": "ok", "f": "read", "value": 3}`. Its fields:
 - `process`: a number or a name. The process `nemesis` injects faults, and all others are clients.
 - `type`: invoke, ok, fail or info.
-- `f`: the operation name. A transaction may omit it, as in Elle's examples.
+- `f`: the operation name. As in Elle's examples, transactions may omit it, and then also `process` if there is only
+  one client.
 - `value`: the value read, written or appended; `[expected, new]` for cas.
 - Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
@@ -68,6 +69,7 @@ class RecordParser:
         self.processes: dict[int | str, str] = {}
         self._has_operation = False
         self._omits_f = False
+        self._omits_process = False
         # Operations without a process are an error. It is raised after a few of them, which may reveal the model.
         self._anonymous: list[HistoryEntry] = []
         self._anonymous_hint = ""
@@ -104,6 +106,8 @@ class RecordParser:
             is_final = _parse_final_flags(record, line)
             record, unknown = self._split_known_fields(record, line)
         process = record.get("process")
+        if process is None and record.get("f") is None and self._is_sequential(record):
+            process = 0
         if process is None:
             self._skip_marker(record, line, unknown)
             return None
@@ -156,6 +160,13 @@ class RecordParser:
             # `MissingValue`).
             self._track_read_result(line, has_value="value" in record or bool(unknown))
         return entry
+
+    def _is_sequential(self, record: dict[str, Any]) -> bool:
+        """Return whether the record is a transaction, and the history has named no process so far."""
+        if not is_transaction(record.get("value")):
+            return False
+        self._omits_process = self._omits_process or not self._has_operation
+        return self._omits_process
 
     def _infer_operation_name(self, record: dict[str, Any], line: int) -> str:
         """Return "txn" for a transaction without `f` and for such records after it, and otherwise ""."""

@@ -82,8 +82,9 @@ def test_maelstroms_registers_start_empty_and_need_a_success_of_each_type(
     assert report(history.replace("ERROR", '[:precondition-failed "no"]'))["verdict"] == maelstrom_verdict
 
 
-def test_transactions_need_no_operation_name(report):
-    history = write_history("txn-list-append", is_valid=False).replace(":f :txn, ", "")
+@pytest.mark.parametrize("fields", [":f :txn, ", ":process 0, :f :txn, "])
+def test_transactions_need_no_operation_name_or_process(report, fields):
+    history = write_history("txn-list-append", is_valid=False).replace(fields, "")
     assert names(report(history)["anomalies"]) == ["G-single-realtime"]
 
 
