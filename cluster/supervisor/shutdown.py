@@ -52,6 +52,8 @@ async def end_lab(
         problems.append("the zygote did not exit cleanly")
     if not collector.close():
         problems.append("the control socket was not removed")
+    if lab.event_hub.view.ops is not None:
+        lab.event_hub.emit(lab.checkers.stats.build_event(now_us()))  # the operations since the last periodic count
     clean = not problems
     lab.event_hub.emit(LabClosed(now_us(), clean, reason if clean else f"{reason}: {', '.join(problems)}"))
     await attach_server.close(_DISCONNECT_TIMEOUT_S)

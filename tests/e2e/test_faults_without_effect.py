@@ -18,3 +18,13 @@ def test_faults_without_effect_are_warnings(runtime, script, expected):
     done = faultline(runtime, *arguments, stdin=script.encode())
     assert done.returncode == 0, done.stderr
     assert faults_without_effect(json.loads(done.stdout)) == sorted(expected)
+
+
+def test_warning_about_operation_types_agrees_with_the_history(runtime, tmp_path):
+    """Writes succeed only in the moment between the final heal and the shutdown, if at all."""
+    file = str(tmp_path / "run.flt")
+    arguments = ("live", "--headless", "-n", "3", "--for", "2s", "--record", file, "--script", "-")
+    report = faultline(runtime, *arguments, stdin=b"at 0 disk all hang for 1min").stdout
+    history = map(json.loads, faultline(runtime, "export", file, "--to", "history").stdout.splitlines())
+    has_write = any((line["f"], line["type"]) == ("write", "ok") for line in history)
+    assert ("no write operation succeeded" in report) is not has_write
