@@ -256,7 +256,7 @@ def test_unusable_runtime_directory_is_skipped(runtime: Path, where: dict[str, s
     """Ignore the exit code: a run of 0.1 s may have too few operations to check."""
     done = faultline(runtime, *LIVE, **where)
     assert re.search(r"leaders +n1", done.stdout), done.stderr
-    assert re.search(r"exit +clean", done.stdout), done.stderr
+    assert re.search(r"shutdown +clean", done.stdout), done.stderr
 
 
 @pytest.mark.exhaustive
