@@ -40,7 +40,8 @@ RUNS = {
     "g-counter": Run("counter.py", "g-counter", _CONTENTION),
     # Each further node makes it less likely that seq-kv happens to serve every final read from its newest state.
     "g-counter-wide": Run("counter.py", "g-counter", "-n 12 --rate 200 --for 2s"),
-    "pn-counter": Run("crdt_counter.py", "pn-counter", "-n 3 --rate 200 --for 2s", _PARTITION),
+    # With few adds, the lost increments and decrements could cancel out.
+    "pn-counter": Run("crdt_counter.py", "pn-counter", "-n 3 --clients 4n --rate 1000 --for 3s", _PARTITION),
     "lin-kv": Run("raft.py", "lin-kv", f"{_RAFT} --for 6s"),
     "lin-kv-partition": Run("raft.py", "lin-kv", f"{_RAFT} --for 11s", "at 5 isolate leader for 6s"),
     "lin-kv-duplicates": Run("raft.py", "lin-kv", "-n 3 --clients 8n --rate 200 --for 10s", _LATE_DUPLICATES),

@@ -15,7 +15,6 @@ QUICK = {
     "echo-shares-payload-between-handlers",
     "unique-ids-uses-millisecond-clock",
     "g-set-merge-overwrites",
-    "pn-counter-keeps-one-sum-per-node",
     "lin-kv-cas-ignores-from",
     "kafka-poll-ignores-offset",
     "txn-list-append-commits-each-operation",
