@@ -97,6 +97,8 @@ class _Checker:
             for cycle in unproven_cycles:
                 self._warnings.append(Anomaly("unproven-cycle", cycle.operations, {"cycle": cycle.name}))
             reason = self._find_inconclusive_reason(permitted)
+            if reason is None and all(read.value in (None, ()) for history in self._keys for read in history.reads):
+                self._warnings.append(Anomaly("writes-never-read", ()))
         for name in self._model_names:
             if not prohibited and reason is None:
                 prohibited = self._check_write_order(name)

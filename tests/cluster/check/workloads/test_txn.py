@@ -159,7 +159,7 @@ def test_search_that_reaches_its_limit_is_a_warning(monkeypatch: pytest.MonkeyPa
 
 
 def test_model_without_anomalies_is_a_warning_but_still_prohibits_wrong_data() -> None:
-    result = check(LISTS, build_history(calls_of(["append x 1", "r x null"])), "linearizable")
+    result = check(LISTS, build_history(calls_of(["append x 1", "r x [1]", "r x null"])), "linearizable")
     assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["unchecked-model"])
     assert anomaly_names(check(LISTS, build_history(calls_of(["r x [7]"])), "linearizable")) == {"never-written"}
 
@@ -215,6 +215,11 @@ def test_default_value_counts_as_the_initial_state(default: str) -> None:
 def test_zero_is_never_written_unless_it_is_the_only_default(other_read: str) -> None:
     result = check(REGISTERS, build_history(calls_of([f"r x 0; w x 1; {other_read}"])), UNCOMMITTED)
     assert anomaly_names(result) == {"never-written"}
+
+
+def test_system_that_discards_every_write_gets_a_warning_if_the_model_permits_it() -> None:
+    result = check(REGISTERS, build_history(calls_of(["w x 1", "r x null"])), COMMITTED)
+    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["writes-never-read"])
 
 
 def test_history_without_dependencies_is_vacuous() -> None:
