@@ -120,10 +120,21 @@ BUGS = {
         'new = request.setdefault("sum", old + request["body"]["delta"])',
         "wrong-total",
     ),
-    "g-counter-reads-without-barrier": PlantedBug(
-        "g-counter-wide",
-        'node.request(SERVICE, {"type": "write", "key": "barrier", "value": uuid.uuid4().hex}, on_written)',
-        "on_written({})",
+    "g-counter-applies-retry-twice": PlantedBug(
+        "g-counter",
+        "node.reply(request)\n",
+        """request["is_settled"] = True
+            node.reply(request)
+
+    def on_timeout():
+        if not request["is_settled"]:
+            request["is_settled"] = True
+            on_add(request)
+
+    if "is_settled" not in request:
+        request["is_settled"] = False
+        node.every(0.015, on_timeout)
+""",
         "wrong-total",
     ),
     "pn-counter-keeps-one-sum-per-node": PlantedBug(
