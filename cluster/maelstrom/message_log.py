@@ -96,7 +96,8 @@ class MessageLog:
         if key not in self._requests:
             return 0
         by_dest = self._requests[key]
-        request, sent_us = by_dest.pop(message.sender, None) or by_dest.popitem()[1]
+        # Another node responds if the request was forwarded.
+        request, sent_us = by_dest.pop(message.sender) if message.sender in by_dest else by_dest.popitem()[1]
         if not by_dest:
             del self._requests[key]
         sample_us = self._clock.lab_us - sent_us

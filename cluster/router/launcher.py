@@ -68,7 +68,7 @@ def _execute(command: tuple[bytes, ...], environment: dict[str, str]) -> None:
     try:
         os.execvpe(command[0], list(command), environment)
     except OSError as error:
-        path = shutil.which(command[0], path=os.fsencode(environment.get("PATH", os.defpath)))
+        path = shutil.which(command[0], path=environment.get("PATH"))
         if error.errno != errno.ENOEXEC or path is None:
             raise
         with open(path, "rb") as file:

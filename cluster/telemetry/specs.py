@@ -85,6 +85,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     servers: ServerFile | None = None  # the servers, such as etcd, to run instead of `command`
     allows_external: bool = False  # servers may listen on addresses other than loopback
     is_strict: bool = False  # a warning fails the run
+    first_fault_max_us: Micros = 0  # the longest wait for the nemesis's first fault; 0: no limit
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -122,6 +122,12 @@ def test_text_file_without_a_shebang_runs_in_the_shell(runtime, text, exit_code,
 
 
 @exhaustive
+def test_run_shorter_than_the_nemesis_interval_has_a_fault(runtime):
+    report = own(runtime, "-n", "2", "-w", "unique-ids", "--nemesis", "pause", "--nemesis-interval", "10", "--for", "2")
+    assert (report["verdict"], len(report["faults"])) == ("pass", 1)
+
+
+@exhaustive
 def test_init_is_in_the_pipe_when_a_node_starts(runtime):
     command = ("bash", "-c", f"read -t 0 && exec {shlex.join(NODE)}")
     options = ("-w", "echo", "-n", "20", "--rate", "100", "--for", "1s", "--init-timeout", "60s")

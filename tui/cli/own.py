@@ -215,7 +215,11 @@ def command(**options: Any) -> int:
     steps = _load_script(options["script"], spec)
     for_us = _headless_duration_us(options["for_us"], steps)
     _warn_about_unused_options(options, spec.user_nodes)
-    if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
+    has_headless_option = options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS)
+    is_headless = has_headless_option or not _has_terminal(options["script"])
+    # Even a run that is shorter than the nemesis interval must have a fault.
+    own = replace(spec.user_nodes, first_fault_max_us=(for_us if is_headless else options["for_us"] or 0) // 2)
+    if is_headless:
         from tui.cli.own_headless import OutputOptions, run_own_headless
 
         reject_share(options["share"], "--headless or its options")
@@ -225,11 +229,11 @@ def command(**options: Any) -> int:
         output = OutputOptions(
             options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"]
         )
-        return run_own_headless(spec, steps, for_us, runs, output)
+        return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
 
     from tui.cli.lab_dashboard import start_and_show_lab
 
-    own = replace(spec.user_nodes, duration_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
+    own = replace(own, duration_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
     return start_and_show_lab(
         replace(spec, user_nodes=own),
         steps,

@@ -52,6 +52,8 @@ def _build_rows(report: dict[str, Any], recording: str) -> list[Row]:
     is_violated = any(check["state"] == "violated" for check in report["checks"].values())
     can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
     reason = f": {cause}" if report["exit_code"] == ExitCode.UNKNOWN else ""
+    if report["exit_code"] == ExitCode.PASS and report["warnings"]:
+        reason = " (with warnings; --strict makes them failures)"
     return [
         (
             "started",
@@ -119,7 +121,8 @@ def _message_row(report: dict[str, Any]) -> Row:
 def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
     keys = {quantile: f"{metric}_{quantile}_ms" for quantile in ("p50", "p99", "max")}
     values = [f"{quantile} {metrics[key]:.1f} ms" for quantile, key in keys.items() if key in metrics]
-    return [(metric, ", ".join(values))] if values else []
+    scope = "; lost values excluded" if metric == "propagation" and metrics.get("lost") else ""
+    return [(metric, ", ".join(values) + scope)] if values else []
 
 
 def _check_row(name: str, check: dict[str, Any]) -> Row:

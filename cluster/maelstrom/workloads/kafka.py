@@ -86,8 +86,10 @@ class Kafka(Workload):
         if operation.f == "poll":
             return [["poll", self._complete_poll(self._consumers[client], response)]]
         if operation.f == "list_committed_offsets":
-            offsets = take_field(response, "offsets", dict[str, int | None] | None, "an object of integers") or {}
-            offsets = {key: offset for key, offset in offsets.items() if offset is not None}
+            offsets = take_field(response, "offsets", dict[str, int | None] | None, "an object of integers")
+            if offsets is None or None in offsets.values():
+                response["offsets"] = offsets  # as a field that Maelstrom rejects
+            offsets = {key: offset for key, offset in (offsets or {}).items() if offset is not None}
             self._committed |= offsets
             return offsets
         return operation.value
@@ -95,8 +97,10 @@ class Kafka(Workload):
     def _complete_poll(self, consumer: _Consumer, response: Body) -> dict[str, list[Any]]:
         """Advance the consumer past the polled messages, and return those messages by key."""
         shape = dict[str, list[tuple[int, Any]] | None] | None
-        logs = take_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays") or {}
-        polled = {key: entries for key, entries in logs.items() if entries}
+        logs = take_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays")
+        if logs is None:
+            response["msgs"] = None  # as a field that Maelstrom rejects
+        polled = {key: entries for key, entries in (logs or {}).items() if entries}
         consumer.has_advanced = False
         for key in polled.keys() & consumer.positions.keys():
             last = max(offset for offset, _ in polled[key])

@@ -170,7 +170,7 @@ class UserNodeLab(Lab):
         nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, random.Random(self.launcher.seed))
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         healed_us = self.options.nemesis_interval_us or NEMESIS_HEALED_US
-        await self.clock.sleep(min(healed_us, NEMESIS_HEALED_US))  # a run may be no longer than one interval
+        await self.clock.sleep(min(healed_us, self.options.first_fault_max_us or healed_us))
         while True:
             for command in nemesis.next_fault(find_running_leader(self.event_hub.view)):
                 execute(NEMESIS, 0, f"{command} for {faulty_us // 1_000}ms")

@@ -31,4 +31,5 @@ class SuccessCounter:
 
 
 def describe_failed_type(last_failure: HistoryLine) -> str:
-    return f"no {last_failure.f} operation succeeded; the last one, on {last_failure.node}: {last_failure.error}"
+    outcome = "counts as a success" if last_failure.kind == "ok" else "succeeded"
+    return f"no {last_failure.f} operation {outcome}; the last one, on {last_failure.node}: {last_failure.error}"

@@ -219,3 +219,22 @@ def test_negative_committed_offset_is_not_polled():
     assert (
         min(offset for body in lab.bodies("n0") if body["type"] == "poll" for offset in body["offsets"].values()) == 0
     )
+
+
+@pytest.mark.parametrize(
+    ("f", "fields", "is_rejected"),
+    [
+        ("poll", {"msgs": {"0": None}}, False),
+        ("poll", {"msgs": None}, True),
+        ("list_committed_offsets", {"offsets": None}, True),
+        ("list_committed_offsets", {"offsets": {"0": None}}, True),
+    ],
+)
+def test_null_is_accepted_with_a_warning_where_maelstrom_rejects_it(f, fields, is_rejected):
+    node = Node()
+    setattr(node.store, f, lambda body: fields)
+    lab = Harness(lambda: node.receive, nodes=1, workload="kafka")
+    lab.engine.set_rate(200)
+    lab.run(SECOND)
+    assert {bool(line.error) for line in lab.history if (line.f, line.kind) == (f, "ok")} == {is_rejected}
+    assert bool(lab.problems) == is_rejected

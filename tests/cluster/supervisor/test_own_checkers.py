@@ -149,7 +149,8 @@ async def test_every_operation_type_needs_one_success(outcome, error, succeeds_l
     if succeeds_later:
         run.operate("cas", ("1", "1"), "ok", ("1", "1"))
     reason = (await run.finish()).traffic.result.vacuous_reason
-    assert reason == ("" if succeeds_later else f"no cas operation succeeded; the last one, on n0: {error}")
+    assert (reason.startswith("no cas operation") and reason.endswith(f"on n0: {error}")) != succeeds_later
+    assert bool(reason) != succeeds_later
 
 
 @pytest.mark.parametrize(("succeeds_later", "state"), [(False, "violated"), (True, "ok")])

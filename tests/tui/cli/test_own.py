@@ -35,6 +35,7 @@ def test_maelstrom_command_line_is_accepted(started):
     options = spec.user_nodes
     assert (options.command, options.latency_us, options.availability) == ((b"./node", b"extra"), 100 * MS, 1)
     assert (options.consistency, options.nemesis) == (("read-committed",), ("partition",))
+    assert options.first_fault_max_us == 10 * SECOND
 
 
 def test_options_follow_the_program_and_its_own_follow_the_separator(started):

@@ -86,6 +86,11 @@ def test_each_witness_operation_is_listed_with_its_request_and_response(workload
         assert f"m{row['request']} and m{row['response']}" in row["observation"]
 
 
+def test_consecutive_requests_of_a_client_are_separate_steps():
+    run = run_workload("echo", unreplicated("echo"), rate=1_000).run()
+    assert {len(turn.sent) for turn in run.trace.turns} == {0, 1}
+
+
 def test_forwarded_request_is_followed_to_the_node_that_executed_it():
     def create_forgetful_node():
         node = Node()
