@@ -322,7 +322,8 @@ def describe_extra_field(response: Body) -> str:
     """Describe a field that Maelstrom would reject in a response whose result has been removed, or return ""."""
     for name, value in response.items():
         if name not in ("type", "in_reply_to") and not (name == "msg_id" and type(value) is int):
-            return f"{response['type']} has the field {quote_value(name)}: {quote_value(value)}, so Maelstrom would discard it"
+            field = f"{quote_value(name)}: {quote_value(value)}"
+            return f"{response['type']} has the field {field}, so Maelstrom would discard it"
     return ""
 
 

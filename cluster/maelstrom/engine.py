@@ -318,8 +318,12 @@ class Engine:
         return self._final_reads
 
     def _end_single_round(self, has_converged: bool) -> None:
-        """Read again if seq-kv may have caused a stale read. It does so at random, so that proves no loss of data."""
-        if has_converged or not self.network.inboxes["seq-kv"].last_input:
+        """Read again if seq-kv may have made a few reads stale.
+
+        seq-kv does so at random, so Maelstrom passes such nodes in other runs. If most reads are stale, it rarely does.
+        """
+        assert self._final_reads is not None
+        if has_converged or not self.network.inboxes["seq-kv"].last_input or self._final_reads.are_most_reads_stale():
             self._end_final_reads(has_converged)
         else:
             self._start_final_reads(self._end_repeated_rounds)

@@ -144,6 +144,10 @@ class FinalReads:
         else:
             del self._rounds[reader]
 
+    def are_most_reads_stale(self) -> bool:
+        stale = [node for node in self._succeeded if not self._workload.has_converged([node])]
+        return 2 * len(stale) > len(self._readers)
+
     def _has_converged(self) -> bool:
         running = self._clients.ready
         if not running:

@@ -90,8 +90,8 @@ def _render_send_cause(input: SendCause, node: NodeId) -> str:
     """Describe why a message was sent."""
     message = f"m{input.message_id}"
     match input.kind:
-        case "client":
-            return f"client {input.sender} sends the request {message}"
+        case "client":  # one step can hold several requests, and `message` is only the first
+            return f"client {input.sender} starts an operation"
         case "timer":
             return f"{input.sender} sends {message} without any recent input, probably because a timer fired"
         case "edit":

@@ -129,8 +129,7 @@ class ObservedRun(LoggedRun):
                 continue
             self._queued_ids.add(record.id)
             key = (record.sender, record.type, record.cause, record.cause_kind)
-            is_recent = key in broadcasts and record.sent_us - broadcasts[key][0].sent_us <= BROADCAST_SPAN_US
-            if is_recent and record.cause_kind != "client":  # each request of a client is a separate operation
+            if key in broadcasts and record.sent_us - broadcasts[key][0].sent_us <= BROADCAST_SPAN_US:
                 broadcasts[key].append(record)
             else:
                 broadcasts[key] = [record]

@@ -110,7 +110,7 @@ def test_finish_delivers_delayed_messages(is_manual):
 
 
 class SeqKvCounter:
-    """A counter with one seq-kv key per node. Without `syncs`, a read may see an old state of the other key."""
+    """A counter with one seq-kv key per node. Without `syncs`, a read may see an old state of the other keys."""
 
     def __init__(self, syncs):
         self._syncs = syncs
@@ -127,28 +127,32 @@ class SeqKvCounter:
             is_add = body["type"] == "add"
             steps = [{"type": "write", "key": node, "value": self._total}] if is_add else []
             steps += [{"type": "write", "key": "sync", "value": message["id"]}] if self._syncs and not is_add else []
-            steps += [] if is_add else [{"type": "read", "key": "n1" if node == "n0" else "n0"}]
-            return self._continue(message, steps, {})
-        return self._continue(*self._waiting.pop(body["in_reply_to"]), body)
+            steps += [] if is_add else [{"type": "read", "key": peer} for peer in ("n0", "n1", "n2") if peer != node]
+            return self._continue(message, steps, self._total)
+        request, steps, total = self._waiting.pop(body["in_reply_to"])
+        return self._continue(request, steps, total + body.get("value", 0))
 
-    def _continue(self, request, steps, response):
+    def _continue(self, request, steps, total):
         if steps:
-            self._waiting[request["id"]] = (request, steps[1:])
+            self._waiting[request["id"]] = (request, steps[1:], total)
             return {"src": request["dest"], "dest": "seq-kv", "body": {**steps[0], "msg_id": request["id"]}}
         is_add = request["body"]["type"] == "add"
-        return reply(request) if is_add else reply(request, value=self._total + response.get("value", 0))
+        return reply(request) if is_add else reply(request, value=total)
 
 
-@pytest.mark.parametrize(("syncs", "warning_counts"), [(True, {0}), (False, {0, 1})])
-def test_stale_final_read_of_seq_kv_is_a_warning(syncs, warning_counts):
-    found = set()
-    for seed in range(8):
-        lab = Harness(lambda: SeqKvCounter(syncs).receive, nodes=2, seed=seed, workload="g-counter")
+@pytest.mark.parametrize("syncs", [False, True])
+def test_stale_final_reads_of_seq_kv_are_a_warning_unless_most_are_stale(syncs):
+    stale_counts = set()
+    for seed in range(40):
+        lab = Harness(lambda: SeqKvCounter(syncs).receive, seed=seed, workload="g-counter")
         run_workload(lab)
-        assert finish(lab) == "ok"
-        assert (sum(line.is_final for line in lab.history) > 4) == bool(lab.problems)
-        found.add(len(lab.problems))
-    assert found == warning_counts
+        state = finish(lab)
+        results = [line for line in lab.history if line.kind == "ok"]
+        total = sum(int(line.value[0]) for line in results if line.f == "add")
+        stale = sum(int(line.value[0]) != total for line in [line for line in results if line.is_final][:3])
+        assert (state, len(lab.problems)) == [("ok", 0), ("ok", 1), ("violated", 0)][stale]
+        stale_counts.add(stale)
+    assert stale_counts == ({0} if syncs else {0, 1, 2})
 
 
 def test_repeated_reads_do_not_repair_a_node_that_fetches_only_after_a_read():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import msgspec
 import pytest
@@ -86,9 +87,11 @@ def test_each_witness_operation_is_listed_with_its_request_and_response(workload
         assert f"m{row['request']} and m{row['response']}" in row["observation"]
 
 
-def test_consecutive_requests_of_a_client_are_separate_steps():
+def test_why_cites_no_other_request_of_the_same_step():
     run = run_workload("echo", unreplicated("echo"), rate=1_000).run()
-    assert {len(turn.sent) for turn in run.trace.turns} == {0, 1}
+    first, *_, last = next(turn.sent for turn in run.trace.turns if len(turn.sent) > 1)
+    text = "\n".join(ReadOnlyDebugger(run, lambda name, data: None).execute(f"why m{last.number}").text)
+    assert set(re.findall(r"\bm[0-9]+", text)) == {f"m{last.number}"} != {f"m{first.number}"}
 
 
 def test_forwarded_request_is_followed_to_the_node_that_executed_it():
