@@ -259,7 +259,7 @@ class CitedOperation(msgspec.Struct, frozen=True, array_like=True):
     response_id: int = msgspec.field(name="response")
 
 
-class RunWarning(msgspec.Struct, frozen=True, array_like=True):
+class WarningGroup(msgspec.Struct, frozen=True, array_like=True):
     """The first of `count` similar warnings about a node, or about the lab if `node` is empty."""
 
     at_us: Micros
@@ -286,7 +286,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     notes: tuple[str, ...] = ()
     metrics: dict[str, float] = {}
     cited: tuple[CitedOperation, ...] = ()
-    warnings: tuple[RunWarning, ...] = ()
+    warnings: tuple[WarningGroup, ...] = ()
 
 
 TrafficEvent = (

@@ -18,7 +18,7 @@ from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.server_report import build_server_fields
-from cluster.telemetry.traffic import PHASE_FAILED, RunWarning
+from cluster.telemetry.traffic import PHASE_FAILED, WarningGroup
 from cluster.telemetry.view import ClusterView
 
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
@@ -70,9 +70,9 @@ def verdict_name(view: ClusterView, exit_code: int) -> str:
     return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
 
-def list_warnings(view: ClusterView) -> list[RunWarning]:
+def list_warnings(view: ClusterView) -> list[WarningGroup]:
     """Return the run's warnings, oldest first. After the final checks, similar warnings about a node are combined."""
-    logged = [RunWarning(line.at_us, line.node, line.text) for line in view.log if line.kind == "WARN"]
+    logged = [WarningGroup(line.at_us, line.node, line.text) for line in view.log if line.kind == "WARN"]
     if view.traffic.result is None:
         return logged
     combined = view.traffic.result.warnings

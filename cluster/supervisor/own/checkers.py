@@ -32,7 +32,7 @@ from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, N
 from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
-from cluster.telemetry.traffic import MessagesManipulated, RunChecked, RunWarning, TrafficCounted
+from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
 from cluster.telemetry.violations import ViolationDetail
 
 PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes
@@ -72,7 +72,7 @@ class UserNodeCheckers(Checkers):
         self._is_finishing = False
         self._all_latencies_us = array("q")
         self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
-        self._warnings: dict[tuple[str, str], RunWarning] = {}  # by node and kind of problem
+        self._warnings: dict[tuple[str, str], WarningGroup] = {}  # by node and kind of problem
         self._successes = SuccessCounter()
         self._unsupported = ""
         self._terms_seen = 0
@@ -139,7 +139,7 @@ class UserNodeCheckers(Checkers):
         now = now_us()
         key = (problem.node, problem.code or text)
         if key in self._warnings or len(self._warnings) < _WARNINGS_MAX or self._is_finishing:
-            earlier = self._warnings.get(key) or RunWarning(now, problem.node, text[:LINE_CHARS_MAX], 0)
+            earlier = self._warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0)
             self._warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
         self._publish(NodeWarning(problem.node, now, text + suppressed))
         if problem.kind is ProblemKind.UNSUPPORTED:
@@ -203,6 +203,8 @@ class UserNodeCheckers(Checkers):
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)
+        if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
+            notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
         is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
         self._publish(
             RunChecked(
