@@ -34,7 +34,8 @@ class Nemesis:
         order = rng.sample(self._nodes, len(nodes))
         self._rotations = {kind: itertools.cycle(order) for kind in (*kinds, "one")}
         self._shapes = itertools.cycle(_list_shapes(len(nodes)))
-        self._unused_peers: dict[NodeId, list[tuple[NodeId, ...]]] = {}
+        # Peers are identified by their position among the other nodes, because the leader keeps changing.
+        self._unused_peers: list[tuple[int, ...]] = []
 
     def next_fault(self, leader: NodeId | None) -> list[str]:
         """Return the commands that together inject the next fault."""
@@ -65,9 +66,8 @@ class Nemesis:
         count = len(self._nodes) // 2 - 1
         if math.comb(len(others), count) > _ENUMERATED_PEER_SETS_MAX:
             return self._rng.sample(others, count)
-        unused = self._unused_peers.get(node) or list(itertools.combinations(others, count))
-        self._unused_peers[node] = unused
-        return unused.pop(self._rng.randrange(len(unused)))
+        self._unused_peers = self._unused_peers or list(itertools.combinations(range(len(others)), count))
+        return [others[position] for position in self._unused_peers.pop(self._rng.randrange(len(self._unused_peers)))]
 
 
 def _list_shapes(node_count: int) -> list[str]:

@@ -71,6 +71,16 @@ def test_nemesis_pairs_the_leader_with_every_peer():
     assert splits == {f"partition n2,n{peer} | rest" for peer in (0, 1, 3, 4)}
 
 
+def test_nemesis_uses_every_peer_position_although_the_leader_changes():
+    nemesis = Nemesis(["partition"], NODES, random.Random(1))
+    positions = []
+    for leader in ("n0", "n3", "n4", "n1"):
+        (command,) = nemesis.next_fault(leader)
+        nemesis.next_fault(leader)  # another shape
+        positions.append([node for node in NODES if node != leader].index(command.split()[1].split(",")[1]))
+    assert sorted(positions) == [0, 1, 2, 3]
+
+
 @pytest.mark.parametrize(("node_count", "sizes"), [(2, {1}), (4, {1, 2}), (5, {1, 2}), (25, {1, 8, 12})])
 def test_nemesis_uses_every_shape_of_maelstrom(node_count, sizes):
     commands = [command for (command,) in list_partitions(node_count)]
