@@ -12,7 +12,7 @@ from tests.e2e.terminal import Terminal
 
 pytestmark = [pytest.mark.processes]
 
-LAZY_MODULES = {"cluster.compat.table", "cluster.compat.resolver", "cluster.compat_adapters"}
+LAZY_MODULES = {"cluster.compat.table", "cluster.compat.resolver", "cluster.compat.structs", "cluster.compat_adapters"}
 # Every Python process that has this file on its path logs its imports.
 SITECUSTOMIZE = """
 import pathlib

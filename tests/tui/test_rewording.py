@@ -26,7 +26,8 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
 SLUG = "stale-lock-holder"
-ARCHIVES = sorted((Path(__file__).parents[1] / "released").glob("*/runs*.tar.gz"))
+RELEASED = Path(__file__).parents[1] / "released"
+ARCHIVES = [RELEASED / "dcd1897" / "runs.tar.gz", RELEASED / "39103c26" / "runs-1.tar.gz"]  # the runs of `SLUG`
 SCENES = ("seedless", "removed", "carts", "oceans_apart", "old_configuration", "profiles")
 UI = UiState(screen="run")
 

@@ -176,9 +176,7 @@ async def _capture_debugger(out_dir: Path) -> None:
     from tui.tools.screenshots.svg import write_svg_and_png
 
     shot = DEBUG_SHOT
-    setup = Setup(
-        seed=shot.seed, uniform_environment=True, clients=1, fault_kinds=(), steps=3_000, schedule=shot.schedule
-    )
+    setup = Setup(seed=shot.seed, uniform_environment=True, clients=1, fault_kinds=(), steps=1, script=shot.script)
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.advance()
     screenshot = await capture_dashboard(

@@ -41,7 +41,8 @@ def check_with_cores(monkeypatch, capsys, cores, arguments):
 def test_workers_give_the_same_output(monkeypatch, capsys, paths, options):
     monkeypatch.setattr(check_workers, "_FILE_BYTES_MAX", 10_000)
     expected = check_with_cores(monkeypatch, capsys, 1, paths + options)
-    assert (expected[0], len(expected[2].splitlines())) == (1, 2)
+    # Two errors, and a warning for each of the four histories that end with an unfinished operation.
+    assert (expected[0], len(expected[2].splitlines())) == (1, 6)
     assert check_with_cores(monkeypatch, capsys, 3, paths + options) == expected
 
 

@@ -132,11 +132,11 @@ DRILL_SHOT = DrillShot("drill", "stale-lock-holder", MEDIUM, 7, 2)
 
 
 class DebugShot(NamedTuple):
-    """A screenshot of the debugger on a simulated run with no random faults. `schedule` has its fault script."""
+    """A screenshot of the debugger on a simulated run with no random faults, as `debug --script` shows it."""
 
     name: str
     seed: int
-    schedule: tuple[str, ...]
+    script: tuple[str, ...]
     size: tuple[int, int]
     keys: tuple[str, ...]
 
