@@ -29,6 +29,9 @@ class RwRegister(Workload):
         super().__init__(options, nodes, rng)
         key_count = options.key_count or _DEFAULT_KEY_COUNT
         self._keys = KeyPool(key_count, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng, is_skewed=True)
+        # The checker can order a register's versions only if a transaction reads the key before it writes it. Under
+        # read-uncommitted, that would make write cycles (G0) far more frequent than in Maelstrom.
+        self._reads_before_writing = self.write_name == "w" and options.consistency != ("read-uncommitted",)
 
     def next_operation(self, client: Client) -> Operation:
         """Generate a random transaction."""
@@ -39,8 +42,7 @@ class RwRegister(Workload):
                 micro_ops.append(["r", self._keys.pick(), None])
                 continue
             key, value = self._keys.use()
-            # The checker can order a register's versions only if a transaction reads the key before it writes it.
-            if self.write_name == "w" and len(micro_ops) + 2 <= length:
+            if self._reads_before_writing and len(micro_ops) + 2 <= length:
                 micro_ops.append(["r", key, None])
             micro_ops.append([self.write_name, key, value])
         return _build_transaction(micro_ops)

@@ -238,3 +238,11 @@ def test_null_is_accepted_with_a_warning_where_maelstrom_rejects_it(f, fields, i
     lab.run(SECOND)
     assert {bool(line.error) for line in lab.history if (line.f, line.kind) == (f, "ok")} == {is_rejected}
     assert bool(lab.problems) == is_rejected
+
+
+@pytest.mark.parametrize(("model", "has_blind_writes"), [("read-uncommitted", True), ("read-committed", False)])
+def test_register_is_read_before_it_is_written_except_under_read_uncommitted(model, has_blind_writes):
+    lab = Harness(lambda: Node().receive, nodes=1, workload="txn-rw-register", consistency=(model,))
+    lab.engine.set_rate(100)
+    lab.run(SECOND)
+    assert any(len(body["txn"]) > 1 and body["txn"][0][0] == "w" for body in lab.bodies("n0")) == has_blind_writes
