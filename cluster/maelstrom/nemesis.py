@@ -27,13 +27,15 @@ class Nemesis:
     Except for a known leader in `majority`, all faults target each node in turn.
     """
 
-    def __init__(self, kinds: Sequence[str], nodes: Sequence[NodeId], rng: Rng) -> None:
+    def __init__(self, kinds: Sequence[str], nodes: Sequence[NodeId], rng: Rng, voters: Sequence[NodeId] = ()) -> None:
+        """`voters` are the nodes that can form a ring, if not all can, as with Redis and its Sentinels."""
         self._kinds = itertools.cycle(kinds)
         self._nodes = list(nodes)
+        self._voters = list(voters or nodes)
         self._rng = rng
         order = rng.sample(self._nodes, len(nodes))
         self._rotations = {kind: itertools.cycle(order) for kind in (*kinds, "one")}
-        self._shapes = itertools.cycle(_list_shapes(len(nodes)))
+        self._shapes = itertools.cycle(_list_shapes(len(nodes), len(self._voters)))
         # Peers are identified by their position among the other nodes, because the leader keeps changing.
         self._unused_peers: list[tuple[int, ...]] = []
 
@@ -55,10 +57,10 @@ class Nemesis:
         return [f"partition {','.join(side)} | rest"]
 
     def _build_ring(self) -> list[str]:
-        if len(self._nodes) > 3:
+        if len(self._voters) > 3:
             return ["partition ring"]
         # Each of three nodes receives from only one peer, so the ring is one-way.
-        order = self._rng.sample(self._nodes, 3)
+        order = self._rng.sample(self._voters, 3)
         return [f"partition {source} > {target}" for source, target in itertools.pairwise([*order, order[0]])]
 
     def _choose_peers(self, node: NodeId) -> Sequence[NodeId]:
@@ -70,11 +72,13 @@ class Nemesis:
         return [others[position] for position in self._unused_peers.pop(self._rng.randrange(len(self._unused_peers)))]
 
 
-def _list_shapes(node_count: int) -> list[str]:
+def _list_shapes(node_count: int, voter_count: int) -> list[str]:
     """Return one cycle of partition shapes. `majority` occurs most often, because it finds the most bugs."""
     if node_count < 3:
         return ["majority"]
-    return ["majority", "ring", "majority", "one", *(["third"] if _third(node_count) > 1 else [])]
+    ring = ["ring"] if voter_count >= 3 else []
+    third = ["third"] if _third(node_count) > 1 else []
+    return ["majority", *ring, "majority", "one", *third]
 
 
 def _third(node_count: int) -> int:

@@ -167,7 +167,8 @@ class UserNodeLab(Lab):
         self.finish()
 
     async def _run_nemesis(self, execute: ExecuteCommand) -> None:
-        nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, random.Random(self.launcher.seed))
+        rng = random.Random(self.launcher.seed)
+        nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, rng, self._spec.initial_voters)
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         healed_us = self.options.nemesis_interval_us or NEMESIS_HEALED_US
         await self.clock.sleep(min(healed_us, self.options.first_fault_max_us or healed_us))

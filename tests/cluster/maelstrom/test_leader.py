@@ -88,6 +88,15 @@ def test_nemesis_uses_every_shape_of_maelstrom(node_count, sizes):
     assert ("partition ring" in commands) == (node_count > 2)
 
 
+@pytest.mark.parametrize(
+    ("voter_count", "has_ring", "has_one_way_ring"), [(2, False, False), (3, False, True), (4, True, False)]
+)
+def test_ring_depends_on_the_number_of_voters(voter_count, has_ring, has_one_way_ring):
+    nemesis = Nemesis(["partition"], NODES, random.Random(1), NODES[:voter_count])
+    commands = [command for _ in range(8) for command in nemesis.next_fault(None)]
+    assert ("partition ring" in commands, any(">" in command for command in commands)) == (has_ring, has_one_way_ring)
+
+
 def test_ring_of_three_nodes_blocks_one_peer_of_each_node():
     sources, targets = zip(*(command.split()[1::2] for command in list_partitions(3)[1]), strict=True)
     assert sorted(sources) == sorted(targets) == ["n0", "n1", "n2"]
