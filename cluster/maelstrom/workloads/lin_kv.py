@@ -17,6 +17,7 @@ from cluster.telemetry.specs import UserNodeOptions
 _HOT_KEYS = 2
 _OPERATIONS_PER_KEY = 200
 _NEVER_WRITTEN = 0
+_FINAL_CAS_ROUNDS = 3
 _INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
 
 
@@ -26,7 +27,7 @@ class LinKv(Workload):
         self._keys = KeyPool(options.key_count or _HOT_KEYS, _OPERATIONS_PER_KEY, rng)
         self._last_value = 0
         self._last_seen: dict[str, int] = {}  # by key, so that a compare-and-set often succeeds
-        self._has_swapped = False
+        self._final_cas_attempts = _FINAL_CAS_ROUNDS * len(nodes)  # how many remain; 0 once any has succeeded
 
     @property
     def timeout_us(self) -> Micros:
@@ -52,14 +53,16 @@ class LinKv(Workload):
         values = (take_field(response, "value"),) if operation.is_read else operation.value
         if type(values[-1]) is int:
             self._last_seen[operation.key] = values[-1]
-        self._has_swapped |= operation.f == "cas"
+        if operation.f == "cas":
+            self._final_cas_attempts = 0
         return values
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Read the active keys. If no compare-and-set has succeeded, as under heavy contention, also try one now."""
         yield from map(build_read, self._keys.active)
         for key in self._keys.active:
-            if not self._has_swapped and str(key) in self._last_seen:
+            if self._final_cas_attempts and str(key) in self._last_seen:
+                self._final_cas_attempts -= 1
                 yield self._build_cas(key, self._last_seen[str(key)])
                 yield build_read(key)
 

@@ -190,7 +190,8 @@ def test_witness_lists_every_lost_value():
     assert result.witness[1].endswith(f"without {int(listed[0])}")
 
 
-def test_final_reads_try_a_cas_if_none_has_succeeded():
+@pytest.mark.parametrize(("is_refused_forever", "outcomes"), [(False, ["ok"]), (True, ["fail"] * 3)])
+def test_final_reads_try_a_few_cas_if_none_has_succeeded(is_refused_forever, outcomes):
     node = Node()
     is_contended = True
 
@@ -202,9 +203,9 @@ def test_final_reads_try_a_cas_if_none_has_succeeded():
     lab = Harness(lambda: receive, nodes=1)
     lab.engine.set_rate(100)
     lab.run(SECOND)
-    is_contended = False
+    is_contended = is_refused_forever
     lab.command("finish")
-    assert [line.is_final for line in lab.history if (line.f, line.kind) == ("cas", "ok")] == [True]
+    assert [line.kind for line in lab.history if line.f == "cas" and line.is_final][1::2] == outcomes
 
 
 def test_negative_committed_offset_is_not_polled():
