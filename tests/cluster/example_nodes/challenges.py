@@ -46,7 +46,7 @@ CHALLENGES = {
     "3a-single-node-broadcast": Challenge(
         "-w broadcast --node-count 1 --time-limit 20 --rate 10",
         "gossip.py",
-        Bug("messages=sorted(values)", "messages=sorted(values) * 2", "broadcast"),
+        Bug("messages=sorted(values)", "messages=sorted(filter(None, values))", "broadcast"),  # drops the value 0
     ),
     "3b-multi-node-broadcast": Challenge(
         "-w broadcast --node-count 5 --time-limit 20 --rate 10",
