@@ -13,9 +13,11 @@ from concurrent.futures import ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from threading import Thread
-from typing import Literal
+from typing import Literal, cast
 
 from cluster.core.errors import EnvironmentFailed
+
+_CLEANUP_SECONDS_MAX = 5.0
 
 
 @contextmanager
@@ -32,9 +34,13 @@ def process_pool(jobs: int, start_method: Literal["spawn", "fork"]) -> Iterator[
             raise EnvironmentFailed("a worker process was killed by an external signal") from error
         except BaseException:
             # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
+            manager = cast("Thread | None", pool._executor_manager_thread)  # the stubs give it the wrong type
             pool.shutdown(wait=False, cancel_futures=True)
             for worker in set(multiprocessing.active_children()) - others:
                 worker.terminate()
+            if manager is not None:
+                # Python's exit hook prints a traceback if it writes to this thread's pipe while the thread closes it.
+                manager.join(_CLEANUP_SECONDS_MAX)
             raise
 
 
