@@ -183,7 +183,7 @@ class LabClient(LabDriver):
 
     async def _complete_short_workload(self) -> None:
         """Let the workload run without faults until enough operations have succeeded for a verdict."""
-        from cluster.supervisor.own.checkers import SUCCESSES_MIN
+        from cluster.external.lab.checkers import SUCCESSES_MIN
 
         began_us = now_us()
 

@@ -78,8 +78,8 @@ class LabOptions:
 
     def _build_program_spec(self, program: StrPath | Sequence[StrPath]) -> LabSpec:
         from cluster.check.workloads.consistency import parse_consistency
-        from cluster.maelstrom.workloads import WORKLOADS
-        from cluster.supervisor.own import options
+        from cluster.external.lab import options
+        from cluster.external.maelstrom.workloads import WORKLOADS
 
         self._reject_other_options(
             "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict"
@@ -99,7 +99,7 @@ class LabOptions:
             record=_absolute(self.record),
             workload_rate=_OWN_RATE if self.rate is None else self.rate,
             clients=options.parse_clients("2n", len(nodes)),
-            preloads=("cluster.router.process",),
+            preloads=("cluster.external.router.process",),
             user_nodes=UserNodeOptions(
                 command=options.resolve_command([os.fspath(word) for word in words]),
                 workload=choose("workload", self.workload or "lin-kv", list(WORKLOADS)),
@@ -113,8 +113,8 @@ class LabOptions:
         )
 
     def _build_server_spec(self, path: StrPath) -> LabSpec:
+        from cluster.external.lab.options import user_python_path
         from cluster.session.server_spec import build_server_spec
-        from cluster.supervisor.own.options import user_python_path
 
         self._reject_other_options("a server file", "servers", "workload", "strict")
         return build_server_spec(

@@ -15,12 +15,12 @@ from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, server_dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.maelstrom.workloads import WORKLOADS
+from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.server_file.config import check_workload
+from cluster.external.server_file.loading import load_server_file, require_programs
+from cluster.external.server_file.model import Server, ServerFile
 from cluster.processes.ports import PORTS_PER_LAB_MAX
 from cluster.processes.valkey import find_embedded_valkey
-from cluster.servers.config import check_workload
-from cluster.servers.loading import load_server_file, require_programs
-from cluster.servers.model import Server, ServerFile
 from cluster.telemetry.servers import count_ports, nodes_by_target_name
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 
@@ -76,7 +76,7 @@ def build_server_spec(
         record=record,
         workload_rate=rate if file.workload else 0.0,
         clients=clients or max(1, 2 * sum(server.client is not None for server in file.servers)),
-        preloads=("cluster.router.servers.process",),
+        preloads=("cluster.external.servers.process",),
         user_nodes=replace(
             options,
             command=(),

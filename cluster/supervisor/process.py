@@ -55,8 +55,8 @@ from cluster.telemetry.servers import count_ports
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded, UserNodeOptions
 
 if TYPE_CHECKING:
-    from cluster.supervisor.own.executor import UserNodeExecutor
-    from cluster.supervisor.own.lab import UserNodeLab
+    from cluster.external.lab.executor import UserNodeExecutor
+    from cluster.external.lab.lab import UserNodeLab
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -268,12 +268,12 @@ async def _serve(
 def _import_user_node_classes(options: UserNodeOptions) -> tuple[type[UserNodeLab], type[UserNodeExecutor]]:
     """Import the lab and executor classes for user-supplied nodes or servers. A built-in lab does not need them."""
     if options.servers is None:
-        from cluster.supervisor.own.executor import UserNodeExecutor
-        from cluster.supervisor.own.lab import UserNodeLab
+        from cluster.external.lab.executor import UserNodeExecutor
+        from cluster.external.lab.lab import UserNodeLab
 
         return UserNodeLab, UserNodeExecutor
-    from cluster.supervisor.servers.executor import ServerExecutor
-    from cluster.supervisor.servers.lab import ServerLab
+    from cluster.external.lab.server_executor import ServerExecutor
+    from cluster.external.lab.server_lab import ServerLab
 
     return ServerLab, ServerExecutor
 

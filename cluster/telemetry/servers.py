@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import NodeId
-from cluster.servers.model import LOOPBACK, Server, ServerFile
+from cluster.external.server_file.model import LOOPBACK, Server, ServerFile
 
 # The values of `NodeTraffic.role`. It is "" for a server that is down, is not ready yet, or has no *role probe* (a
 # periodic query for its role, defined in the server file).

@@ -27,10 +27,10 @@ import asyncio
 from typing import cast
 
 from cluster.core.errors import ProtocolError
+from cluster.external.proxy.delay_queue import DelayQueue
+from cluster.external.proxy.relay import Relay, RelayEnd
 from cluster.faults.plan import LinkFault, compose_links
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
-from cluster.proxy.delay_queue import DelayQueue
-from cluster.proxy.relay import Relay, RelayEnd
 from cluster.workload.run_clock import now_us
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller

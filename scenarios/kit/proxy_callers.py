@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from cluster.proxy.owners import has_connection
+from cluster.external.proxy.owners import has_connection
 
 
 def identify_caller(port: int, pid_files: Mapping[str, str]) -> str:

@@ -123,8 +123,9 @@ def test_direction_contract_covers_all_of_cluster() -> None:
     contracts = tomllib.loads(CONTRACTS)["tool"]["importlinter"]["contracts"]
     direction = next(contract for contract in contracts if contract["id"] == "direction")
     covered = {name.strip(" ()") for layer in direction["layers"] for name in layer.split("|")}
-    children = {"cluster." + source.path.split("/")[1].removesuffix(".py") for source in sources("cluster/")}
-    assert children - covered == {"cluster.__init__"}
+    modules = {source.path.removesuffix(".py").replace("/", ".") for source in sources("cluster/")}
+    uncovered = {module for module in modules if not any(f"{module}.".startswith(f"{name}.") for name in covered)}
+    assert uncovered == {"cluster.__init__", "cluster.external.__init__"}
 
 
 def imported_names(node: ast.AST) -> Iterator[str]:

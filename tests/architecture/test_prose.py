@@ -38,7 +38,7 @@ ALLOWED = {
         "cluster/runtime/platform/system.py",
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
-        "cluster/supervisor/own/crash_logs.py",
+        "cluster/external/lab/crash_logs.py",
     ),
     "parses a trainee's free-text answer": ("scenarios/drill/ground_truth.py",),
     "maps the text of released recordings to codes": (

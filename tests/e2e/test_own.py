@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from cluster.session.live import LiveSession
-from tests.cluster.router import tiny_node
+from tests.cluster.external.router import tiny_node
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures

@@ -13,7 +13,7 @@ import pytest
 from cluster.session.recorded_trace import load_observed_run
 from cluster.session.recording import Recording
 from tests.cluster.causes.own.verifier import RawRun
-from tests.cluster.router import tiny_node
+from tests.cluster.external.router import tiny_node
 from tests.e2e import cli_process
 
 pytestmark = pytest.mark.processes

@@ -24,7 +24,7 @@ from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import PHASE_FAILED, PHASE_FINISHED, PHASE_RUNNING, PHASE_STARTING
-from tests.cluster.router import tiny_server
+from tests.cluster.external.router import tiny_server
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
 from tests.e2e.test_own import VICTIMS, system  # noqa: F401 - fixture
@@ -267,7 +267,7 @@ async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect
 @pytest.mark.parametrize("is_allowed", [False, pytest.param(True, marks=exhaustive)])
 async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypatch, is_allowed):
     monkeypatch.setenv("PYTHONPATH", str(cli_process.ROOT))
-    preloads = ("tests.cluster.router.no_loopback",)
+    preloads = ("tests.cluster.external.router.no_loopback",)
     view = (await start_text(labs, describe_server(), preloads=preloads, allow_external=is_allowed)).view
     assert (view.traffic.phase, view.traffic.is_usage_error) == (
         (PHASE_RUNNING, False) if is_allowed else (PHASE_FAILED, True)

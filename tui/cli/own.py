@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
-from cluster.maelstrom.topology import TOPOLOGIES
-from cluster.maelstrom.workloads import WORKLOADS
+from cluster.external.maelstrom.topology import TOPOLOGIES
+from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
 from tui.cli import own_options

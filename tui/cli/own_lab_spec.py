@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.servers.loading import is_server_file
-from cluster.supervisor.own.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.external.server_file.loading import is_server_file
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error
@@ -99,7 +99,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         record=options["record"],
         workload_rate=options["rate"],
         clients=parse_clients(options["clients"], len(nodes)),
-        preloads=("cluster.router.process",),
+        preloads=("cluster.external.router.process",),
         user_nodes=own,
     )
 

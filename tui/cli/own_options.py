@@ -19,8 +19,8 @@ from cluster.commands.quantities import parse_duration, parse_number
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.maelstrom.nemesis import NEMESIS_KINDS
-from cluster.supervisor.own.options import parse_nodes
+from cluster.external.lab.options import parse_nodes
+from cluster.external.maelstrom.nemesis import NEMESIS_KINDS
 from cluster.text.input_files import read_text
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import state_home

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 import cluster
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
-from cluster.servers.model import LOOPBACK, Server
+from cluster.external.server_file.model import LOOPBACK, Server
 from cluster.session.live import LiveSession
 from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.telemetry.fold import fold_all

@@ -13,16 +13,16 @@ from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.own import evidence
 from cluster.causes.own.run import ObservedRun
 from cluster.core.types import MS, SECOND
-from cluster.maelstrom import message_log
-from cluster.maelstrom.workloads import WORKLOADS
-from cluster.supervisor.own.history_checks import create_history_check
+from cluster.external.lab.history_checks import create_history_check
+from cluster.external.maelstrom import message_log
+from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry import events as e
 from cluster.telemetry.traffic import MessagesLogged, RunChecked, StderrLogged
 from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.cluster.causes.own.verifier import RawRun
-from tests.cluster.maelstrom.harness import Harness, reply
-from tests.cluster.router.tiny_node import Node
+from tests.cluster.external.maelstrom.harness import Harness, reply
+from tests.cluster.external.router.tiny_node import Node
 from tui.cli.export import _event_to_dict
 
 

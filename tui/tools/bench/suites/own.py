@@ -61,7 +61,7 @@ async def _run_lab(workload: Literal["ring", "idle", "flood"], nodes: int, rate:
             initial_voters=names,
             workload_rate=rate,
             clients=1,
-            preloads=("cluster.router.process",),
+            preloads=("cluster.external.router.process",),
             user_nodes=UserNodeOptions(command=command, workload="echo", duration_us=for_us),
         )
     )

@@ -1,0 +1,277 @@
+"""Checks a run of user-supplied nodes (`faultline own`), and decides whether the run tested anything.
+
+The nodes are either *Maelstrom nodes*, which exchange JSON messages on stdin and stdout, or *servers* such as etcd.
+The checks use what the *router* observes: the process that carries the nodes' traffic and runs the clients. The main
+check verifies the client history, for example for linearizability. The constants below name the other checks.
+
+A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from array import array
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
+from cluster.core.types import MS, SECOND, Micros
+from cluster.external.lab.history_checks import create_history_check
+from cluster.external.lab.idle_faults import IdleFaults
+from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
+from cluster.external.lab.successes import SuccessCounter, describe_failed_type
+from cluster.external.maelstrom.control import Problem, ProblemKind
+from cluster.supervisor.checkers import Checkers, Publish
+from cluster.supervisor.operation_stats import quantile
+from cluster.telemetry.control import HistoryBatch
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
+from cluster.telemetry.violations import ViolationDetail
+
+PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes
+NO_CRASHES: Final = "no crashes"  # violated if a server crashes
+AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
+ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
+STRICT: Final = "strict"  # only with `--strict`; violated by any warning
+
+SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
+
+_CHECK_BY_PROBLEM_KIND = {
+    ProblemKind.VIOLATION: PROTOCOL,
+    ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
+    ProblemKind.CRASH: NO_CRASHES,
+}
+_READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
+_LATENCIES_MAX = 2_000_000
+_WARNINGS_MAX = 200  # of different kinds
+_PARTITION_COMMANDS = ("cut", "isolate")
+_WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
+# If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
+_OVERLOAD_RATIO = 0.1
+_RECOVERY_US: Micros = 6 * SECOND  # a request that a fault lost can time out this long after the fault
+
+
+class UserNodeCheckers(Checkers):
+    """The checks of a lab of user-supplied nodes."""
+
+    def __init__(
+        self, options: UserNodeOptions, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+    ) -> None:
+        super().__init__(publish, record_line, clock)
+        self._options = options
+        self._check = create_history_check(options)
+        self._opened_us: Micros = 0
+        self._last_line_us: Micros = 0
+        self._is_finishing = False
+        self._all_latencies_us = array("q")
+        self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
+        self._warnings: dict[tuple[str, str], WarningGroup] = {}  # by node and kind of problem
+        self._successes = SuccessCounter()
+        self._unsupported = ""
+        self._terms_seen = 0
+        self._traffic = TrafficCounted(0)
+        self._active_fault_ids: set[int] = set()
+        # The proxies between servers attribute a drop to every partition that blocks the link.
+        self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
+        self._healthy_timeouts = 0
+        self._recovered_us: Micros = 0
+        self._has_nemesis_acted = False
+        self._were_requests_blocked = False  # by something that Maelstrom cannot do
+        self.idle_faults = IdleFaults(counts_losses=options.servers is None)
+
+    def add_history(self, history: HistoryBatch, now: Micros) -> None:
+        # The router sends the whole history in real-time order, so the lines need no sorting.
+        for line in history.lines:
+            self._record_line(line)
+            # In lab time, a freeze is neither an outage nor a slow read. Witnesses show the time since the lab opened.
+            # The times must also stay distinct, because the batch checkers order by them.
+            self._last_line_us = max(self._clock.past_lab_time(line.at_us) - self._opened_us, self._last_line_us + 1)
+            in_lab_time = replace(line, at_us=self._last_line_us)
+            if not self._is_finishing:
+                self._feed_check(in_lab_time)
+                self._successes.feed(line)
+            if not line.is_final and line.f != "assign":
+                self.stats.count(line)
+                self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
+                if line.kind == "ok" and line.f not in _READ_OPERATIONS:
+                    self.stats.notify_write_acked(line.at_us)
+        self.stats.latencies_us += history.latencies_us
+        self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
+
+    def _feed_check(self, line: HistoryLine) -> None:
+        self._check.feed(line)
+
+    def handle_event(self, event: Event) -> None:
+        match event:
+            case LabOpened():
+                self._opened_us = event.at_us
+            case TrafficCounted():
+                if not self._active_fault_ids and event.at_us >= self._recovered_us:
+                    self._healthy_timeouts += event.timeouts - self._traffic.timeouts
+                self._traffic = event
+                self.idle_faults.record_traffic(event)
+            case MessagesManipulated():
+                self._were_requests_blocked = True
+            case RoleReported(role="leader") if event.term:
+                self._terms_seen += 1
+            case FaultBegan():
+                self._active_fault_ids.add(event.id)
+                self._has_nemesis_acted |= event.by == NEMESIS
+                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._options.servers)
+                self._partitions.record_began(event)
+            case FaultEnded():
+                self._active_fault_ids.discard(event.id)
+                self._recovered_us = event.at_us + _RECOVERY_US
+                self._partitions.record_ended(event.id)
+                self.idle_faults.record_ended(event.id)
+
+    def report_problem(self, problem: Problem) -> None:
+        """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""
+        suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
+        text = problem.text.removeprefix(f"{problem.node}: ")
+        now = now_us()
+        key = (problem.node, problem.code or text)
+        if key in self._warnings or len(self._warnings) < _WARNINGS_MAX or self._is_finishing:
+            earlier = self._warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0)
+            self._warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
+        self._publish(NodeWarning(problem.node, now, text + suppressed))
+        if problem.kind is ProblemKind.UNSUPPORTED:
+            self._unsupported = self._unsupported or problem.text
+        elif problem.kind is ProblemKind.WARNING and self._options.is_strict:
+            self._fail_check(STRICT, problem)
+        elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
+            self._fail_check(check, problem)
+
+    def _fail_check(self, check: str, problem: Problem) -> None:
+        first, count = self._violations.get(check, (problem, 0))
+        self._violations[check] = (first, count + 1 + problem.suppressed)
+        self._emit_problem_statuses(now_us())
+
+    def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
+        """Emit the statuses that changed. `received_until_us` is unused, because the history arrives in order."""
+        if self._options.workload and not self._is_finishing:
+            self._emit_status(self._check.name, self._check.status(), now)
+        self._emit_problem_statuses(now)
+
+    def _emit_status(self, check: str, status: CheckStatus, now: Micros) -> None:
+        self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
+
+    def _count_checked(self) -> dict[str, int]:
+        """Return how many items each check has examined: messages for `PROTOCOL`, terms for `ELECTION_SAFETY`."""
+        checked = {PROTOCOL: self._traffic.messages}
+        if self._terms_seen:
+            checked[ELECTION_SAFETY] = self._terms_seen
+        return checked
+
+    def _emit_problem_statuses(self, now: Micros) -> None:
+        """Publish the status of the checks that `report_problem` can fail."""
+        counts = self._count_checked()
+        if self._options.is_strict:
+            counts[STRICT] = self._traffic.messages
+        for check in dict.fromkeys((*counts, *self._violations)):
+            checked = counts.get(check, 0)
+            if check in self._violations:
+                first, count = self._violations[check]
+                nodes = (first.node,) if first.node else ()
+                more = f" (and {count - 1} more)" if count > 1 else ""
+                self._emit_status(check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail(nodes)), now)
+            else:
+                self._emit_status(check, CheckStatus(OK, checked, ""), now)
+
+    # ---- the end of the run -----------------------------------------------------------------------------------------
+
+    async def finish(self, notes: Sequence[str] = ()) -> None:
+        """Run the final checks, and publish their statuses and the run's summary (`RunChecked`), with these `notes`."""
+        self._is_finishing = True
+        result = await asyncio.to_thread(self._check.finish, were_requests_blocked=self._were_requests_blocked)
+        for text in (*self.idle_faults.describe(), *result.warnings):
+            self.report_problem(Problem("", ProblemKind.WARNING, text))
+        for line in self._successes.last_failures.values():
+            if line.error == INVALID_RESPONSE:
+                warning = self._warnings.get((line.node, line.f))
+                text = describe_failed_type(line) + (f": {warning.text}" if warning else "")
+                self._fail_check(PROTOCOL, Problem(line.node, ProblemKind.VIOLATION, text))
+        now = now_us()
+        self._publish(self.stats.build_event(now))
+        if self._options.workload:
+            self._emit_status(self._check.name, result.status, now)
+        self._emit_final_statuses(now)
+        if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
+            notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
+        is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
+        self._publish(
+            RunChecked(
+                now,
+                vacuous_reason="" if is_violated else self._explain_vacuity(result.vacuous_reason)[:LINE_CHARS_MAX],
+                witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
+                notes=(*result.notes, *self._build_notes(), *notes),
+                metrics={**self._compute_metrics(), **(result.metrics or {})},
+                cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
+                warnings=tuple(self._warnings.values()),
+            )
+        )
+
+    def _emit_final_statuses(self, now: Micros) -> None:
+        self._emit_problem_statuses(now)
+        if self._options.availability:
+            self._emit_status(AVAILABILITY, self._check_availability(), now)
+
+    def _check_availability(self) -> CheckStatus:
+        invoked = self.stats.counts["invoke"]
+        succeeded = self._successes.available
+        if not invoked:
+            return CheckStatus(UNKNOWN, 0, "no operation was invoked")
+        required = self._options.availability
+        evidence = f"{succeeded} of {invoked} operations succeeded ({succeeded / invoked:.2%}; required {required:.2%})"
+        return CheckStatus(OK if succeeded / invoked >= required else VIOLATED, invoked, evidence)
+
+    def _explain_vacuity(self, checker_reason: str) -> str:
+        """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
+        if self._unsupported:
+            return self._unsupported
+        if self._successes.last_failures:
+            return describe_failed_type(next(iter(self._successes.last_failures.values())))
+        if self.stats.counts["ok"] < SUCCESSES_MIN:
+            return f"only {self.stats.counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
+        return checker_reason or self._describe_missing_fault()
+
+    def _describe_missing_fault(self) -> str:
+        if self._options.nemesis and not self._has_nemesis_acted:
+            return "the run ended before the nemesis injected a fault; use a longer --for"
+        return self._describe_ineffective_partition()
+
+    def _describe_ineffective_partition(self) -> str:
+        """Describe a partition that dropped no message although the nodes exchanged messages, or return ""."""
+        number = (
+            self._partitions.find_without_drops(self._traffic.drops_by_fault) if self._traffic.node_messages else None
+        )
+        return "" if number is None else f"partition #{number} dropped no message between nodes"
+
+    def _build_notes(self) -> tuple[str, ...]:
+        """Return caveats about the result, for example that many operations timed out without a fault."""
+        notes = []
+        if self._partitions.has_partitions and not self._traffic.node_messages:
+            notes.append("the nodes sent no messages to each other, so partitions had no effect")
+        invoked = self.stats.counts["invoke"]
+        if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked):
+            notes.append(
+                f"{self._healthy_timeouts} of {invoked} operations timed out while no fault was active; "
+                "timeouts can hide bugs, so try a lower --rate"
+            )
+        return tuple(notes)
+
+    def _compute_metrics(self) -> dict[str, float]:
+        metrics = {}
+        if invoked := self.stats.counts["invoke"]:
+            metrics["server_messages_per_op"] = round(self._traffic.non_client_messages / invoked, 2)
+        if latencies := sorted(self._all_latencies_us):
+            for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):
+                metrics[f"latency_{name}_ms"] = quantile(latencies, fraction) / MS
+        return metrics

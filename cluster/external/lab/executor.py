@@ -1,0 +1,126 @@
+"""Executes operator commands against a lab (a local test cluster) whose nodes run the user's own program.
+
+For example, `put` writes a key, and `hold` keeps messages from being delivered.
+
+The *router* is the process that carries the messages between the nodes and runs the workload clients. Commands that
+concern messages or clients are forwarded to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from cluster.clock.monotonic import now_us
+from cluster.commands import model
+from cluster.commands.command import BaseCommand
+from cluster.commands.verbs import user_nodes
+from cluster.core.errors import UsageError
+from cluster.external.lab.lab import UserNodeLab
+from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
+from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
+from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
+from cluster.telemetry.roster import build_roster
+from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
+
+_BUILT_IN_CONDITIONS = ("suspected", "voter")  # the `expect` conditions that only the built-in nodes support
+_DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
+
+
+class UserNodeExecutor(CommandExecutor):
+    """Adds the commands for user-supplied nodes, and rejects those that this lab cannot execute."""
+
+    _lab: UserNodeLab
+
+    def __init__(self, lab: UserNodeLab) -> None:
+        super().__init__(lab)
+        self._step_lock = asyncio.Lock()
+
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
+        parsed: BaseCommand = command
+        self._check_phase(parsed)
+        if isinstance(parsed, user_nodes.Finish):
+            self._expectations.cancel_all_repeated()
+            self._lab.finish()
+            return "running final reads and checks"
+        if isinstance(parsed, user_nodes.Step):
+            return self._step()
+        if isinstance(parsed, user_nodes.Interception):
+            resolved = parsed.resolved(build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30)))
+            return self._intercept(resolved, self._send_to_router(resolved), issuer)
+        if isinstance(parsed, model.Put | model.Get):
+            self._check_client_operation(parsed)
+            return self._await_operation(self._send_to_router(parsed))
+        if isinstance(parsed, model.Expect) and parsed.condition in _BUILT_IN_CONDITIONS:
+            raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
+        if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
+            self._lab.workload.rate = _DEFAULT_RATE
+        return super()._dispatch(command, issuer, text)
+
+    def _check_phase(self, command: BaseCommand) -> None:
+        """Raise `UsageError` if the lab's phase (such as starting, running or finished) does not allow `command`."""
+        phase = self._lab.phase
+        if phase == PHASE_RUNNING or isinstance(command, model.Keep):
+            return
+        if phase == PHASE_FINISHED and isinstance(command, model.Get | user_nodes.Send):
+            return
+        if phase not in (PHASE_FINISHING, PHASE_FINISHED):
+            raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
+        if isinstance(command, user_nodes.Finish):
+            raise AlreadySatisfied("the run has already finished")
+        raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
+
+    def _check_client_operation(self, command: model.Put | model.Get) -> None:
+        """Raise `UsageError` if this `put` or `get` cannot run, for example because the workload is not key-value."""
+        workload = self._lab.options.workload
+        if workload != "lin-kv":
+            raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead")
+        if isinstance(command, model.Get) and command != model.Get(command.key):
+            raise UsageError(
+                f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
+            )
+        self._check_slow_command_allowed()
+
+    def _send_to_router(self, command: BaseCommand) -> asyncio.Future[Response]:
+        return self._lab.router.request(partial(RunCommand, text=command.canonical()))
+
+    async def _await_operation(self, pending: asyncio.Future[Response]) -> CommandResult:
+        """Wait for the router's response (`pending`) to a `put` or `get`. Raise `CommandFailed` if it failed."""
+        response = await pending
+        if not response.is_ok:
+            raise CommandFailed(response.text)
+        return CommandResult(CommandOutcome.DONE, response.text, response.value)
+
+    async def _intercept(self, command: BaseCommand, pending: asyncio.Future[Response], issuer: str) -> str:
+        """Wait for the router's response (`pending`) to a command that intercepts messages, such as `hold`.
+
+        If the command interfered with the traffic, emit a `MessagesManipulated` event that names the client `issuer`.
+        """
+        response = await pending
+        if not response.is_ok:
+            raise UsageError(response.text)
+        if not isinstance(command, user_nodes.Break | user_nodes.ClearRules) and self._lab.phase != PHASE_FINISHED:
+            text = response.text if isinstance(command, user_nodes.MessageCommand) else command.canonical()
+            self._lab.event_hub.emit(MessagesManipulated(now_us(), text[:300], issuer))
+        return response.text
+
+    async def _step(self) -> str:
+        """Execute `step`, which advances a frozen (fully paused) lab by one message.
+
+        Deliver the message, resume its receiver until that node is idle, and pause the node again.
+        """
+        lab = self._lab
+        async with self._step_lock:
+            if not lab.fault_table.frozen:
+                raise UsageError("the lab is running: use 'freeze' or 'break on TYPE' first")
+            delivery = await self._send_to_router(user_nodes.Step())
+            if not delivery.is_ok:
+                raise UsageError(delivery.text)
+            node = delivery.value
+            if node not in lab.launcher.nodes or lab.fault_table.is_paused(node):
+                return delivery.text
+            lab.fleet.set_paused(node, False, "step")
+            quiescence = await lab.router.request(partial(AwaitQuiescence, node=node))
+            if not lab.is_shutting_down:
+                lab.injector.reconcile(reason="freeze")
+            return delivery.text if quiescence.is_ok else f"{delivery.text}; {node} was still busy after 1 s"

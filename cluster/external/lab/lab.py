@@ -1,0 +1,321 @@
+"""A lab of user-supplied nodes, and the phases of its run: start, workload and nemesis, final reads and checks.
+
+The *nemesis* injects one random fault at a time, and leaves the cluster healed between faults. The *router* is the
+process that carries the nodes' messages and runs the clients.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import shlex
+from collections.abc import Callable
+from functools import partial
+
+from msgspec.structs import replace
+
+from cluster.clock.monotonic import now_us
+from cluster.commands.verbs.user_nodes import Finish
+from cluster.core.types import SECOND, Micros
+from cluster.external.lab.checkers import UserNodeCheckers
+from cluster.external.lab.crash_logs import find_error
+from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
+from cluster.external.lab.partition_tracker import NEMESIS
+from cluster.external.lab.router_link import RouterLink
+from cluster.external.maelstrom import control
+from cluster.external.maelstrom.nemesis import Nemesis
+from cluster.faults.plan import FaultPlan
+from cluster.processes.owner import ProcessOwner
+from cluster.processes.zygote import Exited, Report, Started
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.lab import Lab
+from cluster.supervisor.launcher import LabResources
+from cluster.supervisor.repetition import ExecuteCommand
+from cluster.supervisor.workload import Workload
+from cluster.telemetry import events as e
+from cluster.telemetry import traffic
+from cluster.telemetry.control import HistoryBatch, SetFaultPlan, SetRate
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.view import ClusterView
+
+NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
+NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
+FOREVER_US: Micros = 365 * 86_400 * SECOND
+
+
+class RouterWorkload(Workload):
+    """Sets the rate of the router's clients. Their writes are verified once, at the end of the run."""
+
+    send_rate: Callable[[SetRate], None]
+
+    def set_rate(self, rate: float) -> None:
+        super().set_rate(rate)
+        self.send_rate(SetRate(rate))
+
+    def verify_acked_writes(self) -> None:
+        """Do nothing: the final checks verify the writes."""
+        return
+
+
+class UserNodeLab(Lab):
+    """A lab whose nodes run the user's program, and exchange their messages through the router.
+
+    Args:
+        record_event: Writes an event to the lab's recording, without sending it to attached dashboards.
+        request_shutdown: Requests the shutdown of the lab, with a reason.
+    """
+
+    checkers: UserNodeCheckers
+    launcher: UserNodeLauncher
+    workload: RouterWorkload
+    launcher_type = UserNodeLauncher
+    workload_type = RouterWorkload
+
+    def __init__(
+        self,
+        spec: LabSpec,
+        resources: LabResources,
+        event_hub: EventHub,
+        children: ProcessOwner,
+        tasks: asyncio.TaskGroup,
+        record_history: Callable[[HistoryLine], None],
+        record_event: Callable[[e.Event], None],
+        request_shutdown: Callable[[str], None],
+    ) -> None:
+        assert spec.user_nodes is not None, "this class is only for user-supplied nodes"
+        self.options = spec.user_nodes
+        super().__init__(spec, resources, event_hub, children, tasks, record_history)
+        self._record_event = record_event
+        self._end = request_shutdown
+        self.router = RouterLink(self._handle_router_report)
+        self.workload.send_rate = self.router.send
+        self._paused: tuple[str, ...] = ()
+        self._started_us: dict[str, Micros] = {}
+        self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
+        self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
+
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> UserNodeCheckers:
+        return UserNodeCheckers(self.options, self.event_hub.emit, record_history, self.clock)
+
+    def _build_opened_event(self) -> e.LabOpened:
+        program = shlex.join(argument.decode(errors="replace") for argument in self.options.command)
+        return replace(
+            super()._build_opened_event(),
+            profile="",
+            tuning=None,
+            kind=traffic.KIND_USER_NODES,
+            workload=self.options.workload,
+            consistency=self.options.consistency,
+            program=program[:LINE_CHARS_MAX],
+            log_dir=os.fspath(self.launcher.log_dir),
+        )
+
+    @property
+    def phase(self) -> str:
+        """The run's phase: one of the `PHASE_*` constants of `cluster.telemetry.traffic`."""
+        return self.event_hub.view.traffic.phase
+
+    def _enter_phase(self, phase: str) -> None:
+        self.event_hub.emit(traffic.PhaseChanged(now_us(), phase))
+
+    def _fail(self, reason: str, *, is_usage_error: bool = False) -> None:
+        """Abort the run with the error `reason`, and shut down the lab even if the user asked to keep it (`--keep`)."""
+        if self.phase != traffic.PHASE_FAILED and not self.is_shutting_down:
+            self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.PHASE_FAILED, reason, is_usage_error))
+            self._cancel_schedules()
+            self.tasks.create_task(self._shut_down_after_failure())
+
+    async def _shut_down_after_failure(self) -> None:
+        await self.event_hub.wait_until(lambda view: bool(view.operators), 5 * SECOND)  # so that one sees the error
+        self._end("the run failed")
+
+    # ---- phases -----------------------------------------------------------------------------------------------------
+
+    def start(self, execute: ExecuteCommand) -> None:
+        """Start the run. The nemesis injects its faults by passing command lines to `execute`."""
+        self.emit_initial_state()
+        self.tasks.create_task(self._start(execute))
+
+    async def _start(self, execute: ExecuteCommand) -> None:
+        await self.router.listen(self.launcher.router_socket)
+        self.fleet.set_running(ROUTER, True, "started")
+        await self.router.wait_until_connected()
+        await self._start_nodes()
+        if self.phase != traffic.PHASE_STARTING:
+            return
+        self._enter_phase(traffic.PHASE_RUNNING)
+        self.workload.set_rate(self.workload.rate)
+        if self.options.duration_us:
+            self._schedules.append(self.tasks.create_task(self._finish_after_delay(self.options.duration_us)))
+        if self.options.nemesis:
+            self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
+
+    async def _start_nodes(self) -> None:
+        for node in self.launcher.nodes:
+            self.launcher.start_node(node, "started")
+        # The router reports a node that does not respond in time.
+        await self.event_hub.wait_until(
+            lambda view: all(node.process == "up" for node in view.nodes.values()), FOREVER_US
+        )
+
+    async def _finish_after_delay(self, duration_us: Micros) -> None:
+        await self.clock.sleep(duration_us)
+        self.finish()
+
+    async def _run_nemesis(self, execute: ExecuteCommand) -> None:
+        rng = random.Random(self.launcher.seed)
+        nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, rng, self._spec.initial_voters)
+        faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
+        healed_us = self.options.nemesis_interval_us or NEMESIS_HEALED_US
+        await self.clock.sleep(min(healed_us, self.options.first_fault_max_us or healed_us))
+        while True:
+            for command in nemesis.next_fault(find_running_leader(self.event_hub.view)):
+                execute(NEMESIS, 0, f"{command} for {faulty_us // 1_000}ms")
+            await self.clock.sleep(faulty_us + healed_us)
+
+    def _cancel_schedules(self) -> None:
+        """Stop the nemesis, and the timer that ends the run."""
+        while self._schedules:
+            self._schedules.pop().cancel()
+
+    def finish(self) -> None:
+        """Heal all faults, stop the workload, and start the final reads and checks.
+
+        Do nothing unless the phase is `PHASE_RUNNING`.
+        """
+        if self.phase != traffic.PHASE_RUNNING or self.is_shutting_down:
+            return
+        self._enter_phase(traffic.PHASE_FINISHING)
+        self._cancel_schedules()
+        self.workload.set_rate(0)
+        if self.fault_table.frozen or self.time.freezes_on_new_leader:
+            self.time.resume()
+        self.injector.end_and_reconcile(self.fault_table.active(), "healed")
+        self.tasks.create_task(self._run_final_checks())
+
+    async def _run_final_checks(self) -> None:
+        await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
+        response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
+        if response.is_ok:
+            await self.checkers.finish(self._describe_omissions())
+            if self.phase == traffic.PHASE_FINISHING:
+                self._enter_phase(traffic.PHASE_FINISHED)
+
+    def _describe_omissions(self) -> list[str]:
+        """Return a note for each log that the rate limits cut short in the recording."""
+        view = self.event_hub.view.traffic
+        omitted = {"messages": view.messages_skipped, "stderr lines": view.stderr_skipped}
+        return [
+            f"the recording omits {count} {name} that exceeded the rate limit"
+            for name, count in omitted.items()
+            if count and self._spec.record
+        ]
+
+    def _have_nodes_recovered(self, view: ClusterView) -> bool:
+        return all(
+            (node.process == "up" and node.epoch == self.fleet.epoch(name)) or not self.fleet.should_run(name)
+            for name, node in view.nodes.items()
+        )
+
+    # ---- events -----------------------------------------------------------------------------------------------------
+
+    def handle_event(self, event: e.Event) -> None:
+        self.time.handle_event(event)
+        match event:
+            case e.FaultPlanChanged(plan=plan):
+                self._send_plan(plan)
+            case e.FreezeChanged(frozen=frozen):
+                self.router.send(control.SetFrozen(frozen))
+            case e.FaultBegan() | e.FaultEnded():
+                for fault in self.fault_table.active():
+                    self.checkers.idle_faults.record_active(fault)
+                paused = tuple(filter(self.fault_table.is_paused, self.launcher.nodes))
+                if paused != self._paused:
+                    self._paused = paused
+                    self.router.send(control.SetPaused(paused))
+            case e.UnexpectedExit():
+                self._handle_exit(event)
+            case e.CheckStatusChanged(state="violated") if self.options.nemesis:
+                self.finish()
+
+    def _send_plan(self, plan: FaultPlan) -> None:
+        """Send the current network faults to the router, which applies them."""
+        self.router.send(SetFaultPlan(plan))
+
+    def handle_process_report(self, report: Report) -> None:
+        """Handle a change in a process's state. If a node has exited, first let the router save the node's stderr."""
+        node = report.name.partition(".")[0]
+        if isinstance(report, Started):
+            self._started_us[node] = report.at_us
+            self._daemonized.discard(node)
+        if isinstance(report, Exited) and report.status == 0 and report.left_processes:
+            # A launcher such as `pg_ctl start` exits only when its daemon is ready, which may be after startup.
+            is_starting = report.at_us - self._started_us[node] <= self.options.init_timeout_us
+            if is_starting or self.phase == traffic.PHASE_STARTING:
+                self._daemonized.add(node)
+        if isinstance(report, Exited) and node != ROUTER and not self.is_shutting_down:
+            self.router.submit(partial(control.DrainOutput, node=node), lambda _: self.fleet.handle_report(report))
+        else:
+            self.fleet.handle_report(report)
+
+    def _handle_exit(self, exit: e.UnexpectedExit) -> None:
+        name = exit.process
+        status = f"was killed by {exit.signal}" if exit.signal else f"exited with status {exit.exit_code}"
+        if exit.exit_code is None and not exit.signal:
+            status = f"was {exit.description}"
+        cause = f": {find_error(self._read_last_stderr(exit))}" if exit.log_tail and exit.crashed else ""
+        if name == ROUTER:
+            self._fail(f"the router {status}{cause}")
+        elif name in self._daemonized:
+            self._fail(
+                f"{self.launcher.display_name(name)} exited and left background processes, which faultline killed; "
+                f"configure it to run in the foreground (see {self.launcher.log_path(name)})"
+            )
+        elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
+            self._report_exit(exit, status, cause)
+
+    def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
+        """Report a node's unexpected exit, which aborts a run that is still starting.
+
+        Later, the exit is a violation, unless a signal from outside caused it.
+
+        `status` and `cause` are fragments of the error message, such as "exited with status 1" and ": KeyError".
+        """
+        name = exit.process
+        log = f"(see {self.launcher.log_path(name)})"
+        if self.phase == traffic.PHASE_STARTING:
+            self._fail(f"{name} {status} during init{cause} {log}")
+        elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
+            text = f"{name} {status}{cause} {log}"
+            self.checkers.report_problem(control.Problem(name, control.ProblemKind.VIOLATION, text))
+
+    def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
+        """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""
+        started_us = self._started_us.get(exit.process, 0)
+        reported = self.event_hub.view.traffic.stderr.get(exit.process, ())
+        lines = [line.text for line in reported if line.at_us >= started_us]
+        # Reported lines are rate-limited, so the end of the log may be missing from them.
+        return lines if any(line.startswith(exit.log_tail[-1]) for line in lines[-3:]) else list(exit.log_tail)
+
+    def _handle_router_report(self, report: control.FromRouter) -> None:
+        match report:
+            case control.Operations(lines=lines, latencies_us=latencies_us):
+                self.checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), now_us())
+            case control.Telemetry(event=traffic.StdinWritten() as event):
+                self._record_event(event)
+            case control.Telemetry(event=event):
+                self.event_hub.emit(event)
+                if isinstance(event, e.NodeReady):
+                    self.fleet.mark_ready(event)
+            case control.Problem(kind=control.ProblemKind.FATAL):
+                self._fail(f"{report.text} (see {self.launcher.log_path(report.node)})")
+            case control.Problem():
+                self.checkers.report_problem(report)
+            case control.BreakpointHit() if self.phase == traffic.PHASE_RUNNING and not self.is_shutting_down:
+                self.time.ensure_frozen()
+            case control.BreakpointHit():
+                self.router.send(control.SetFrozen(False))

@@ -1,0 +1,4 @@
+"""The pure core of `faultline own`: the Maelstrom protocol, its network, services, clients and workloads.
+
+`engine.Engine` combines the parts. `cluster.external.router` runs it against the pipes of real processes.
+"""

@@ -1,0 +1,212 @@
+"""The control messages between a lab's supervisor process and its router process.
+
+The *supervisor* controls the lab, and the *router* carries the traffic of the user's programs. For example, the
+supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same `request_id`.
+
+The user's programs are of one of two kinds. Either they exchange JSON messages on stdin and stdout, or they are
+*servers* such as etcd, which use sockets. A server can have an *adapter*: a separate program that translates the test
+clients' requests into the server's protocol.
+
+Control messages are never recorded, so their format can change.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from cluster.core.types import Micros, NodeId
+from cluster.external.server_file.model import Server
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.telemetry.control import SetFaultPlan, SetRate
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import UserNodeOptions
+
+
+class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of the router.
+
+    Attributes:
+        options: The user's program and the options of the `faultline own` command.
+        clients: The number of concurrent test clients.
+        control_path: The socket on which the supervisor accepts the router's connection.
+        pipes_path: The socket over which each new node process passes its pipes to the router.
+        records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
+        servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
+        proxies: One (server, proxy's port, server's port) tuple for each proxied port.
+    """
+
+    options: UserNodeOptions
+    nodes: tuple[NodeId, ...]
+    clients: int
+    seed: int
+    control_path: str = ""
+    pipes_path: str = ""
+    clock_path: str = ""
+    log_dir: str = ""
+    records_stdin: bool = False
+    servers: tuple[Server, ...] = ()
+    proxies: tuple[tuple[NodeId, int, int], ...] = ()
+
+
+class ServerSetup(msgspec.Struct, frozen=True):
+    """A server's environment variables, and the files to create in its data directory."""
+
+    env: dict[str, str]
+    files: dict[str, str]
+
+
+class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of one node process. `epoch` increases each time the node is started.
+
+    Attributes:
+        process: The process's name if it differs from `node`, as an adapter's does. Otherwise "".
+        server: Set if the program is a server, which exchanges no messages on stdin and stdout.
+    """
+
+    node: NodeId
+    epoch: int
+    command: tuple[bytes, ...]
+    python_path: bytes
+    data_dir: str
+    pipes_path: str
+    process: str = ""
+    server: ServerSetup | None = None
+
+
+def adapter_process_name(server: str) -> str:
+    """Return the name of a server's adapter process."""
+    return f"{server}-adapter"
+
+
+# ---- supervisor -> router -------------------------------------------------------------------------------------------
+
+
+class SetFrozen(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to freeze or resume the router's network and clients."""
+
+    is_frozen: bool
+
+
+class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The nodes that `pause` faults have stopped."""
+
+    nodes: tuple[NodeId, ...]
+
+
+class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to replace the active network faults between servers. Other programs use `SetFaultPlan`.
+
+    Attributes:
+        plan: The combined fault on each link.
+        partitions: The links of each partition separately, so that blocked traffic can be attributed to every
+            partition that covers a link.
+    """
+
+    plan: FaultPlan
+    partitions: tuple[LinkFault, ...]
+
+
+class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to run a command, such as `put`. Targets such as "leader" have been replaced by node names."""
+
+    request_id: int
+    text: str
+
+
+class DrainOutput(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to read the remaining output of a process that has exited, so that its log is complete."""
+
+    request_id: int
+    node: NodeId
+
+
+class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request that gets its response once a node has processed all of its input."""
+
+    request_id: int
+    node: NodeId
+
+
+class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request that gets its response once the test clients are ready and there is a leader.
+
+    The wait for a leader has a timeout.
+    """
+
+    request_id: int
+
+
+ToRouter = (
+    AwaitCluster
+    | SetFaultPlan
+    | SetServerPlan
+    | SetRate
+    | SetFrozen
+    | SetPaused
+    | RunCommand
+    | DrainOutput
+    | AwaitQuiescence
+)
+
+# ---- router -> supervisor -------------------------------------------------------------------------------------------
+
+
+class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The response to a request.
+
+    `value` depends on the command:
+    - `get`: The value that was read.
+    - `step`, which delivers one message: The node that received the message.
+    """
+
+    request_id: int
+    is_ok: bool = True
+    text: str = ""
+    value: str | None = None
+
+
+class ProblemKind(StrEnum):
+    """The kind of a `Problem`, which determines how the supervisor reacts to it."""
+
+    WARNING = "warning"  # fails the `strict` check, if there is one
+    VIOLATION = "violation"  # fails the `protocol` check
+    UNSUPPORTED = "unsupported"  # the program does not implement the workload's setup; the run proves nothing
+    TWO_LEADERS = "two-leaders"  # fails the `election safety` check
+    FATAL = "fatal"  # the run cannot start
+    ADAPTER_FATAL = "adapter-fatal"  # the run cannot start, because a server's adapter failed
+    MISCONFIGURED = "misconfigured"  # ends the run with a usage error
+    CRASH = "crash"  # fails the `no crashes` check of servers
+    BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
+
+
+class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A node's misbehavior. `suppressed` counts the similar problems (with this `code`) since the last report."""
+
+    node: str
+    kind: ProblemKind
+    text: str
+    suppressed: int = 0
+    code: str = ""
+
+
+class BreakpointHit(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The network has stopped before a delivery. The supervisor must freeze the rest of the lab."""
+
+
+class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """An event for the supervisor to emit."""
+
+    event: Event
+
+
+class Operations(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """New lines of the client history, in the order in which they occurred, and the completed operations' latencies."""
+
+    lines: list[HistoryLine]
+    latencies_us: list[Micros]
+
+
+FromRouter = Response | Problem | BreakpointHit | Telemetry | Operations

@@ -1,0 +1,128 @@
+"""One TCP connection through the proxy in front of a server: applies network faults, and counts the traffic.
+
+The *caller* is the process that connected to the proxy. A *link* is one direction between the caller and the server,
+and has its own faults and counters. An *end* (`RelayEnd`) is the proxy's socket to the caller or to the server.
+
+Invariants:
+- A fault applies to the direction in which bytes flow, whichever side opened the connection.
+- A half-close or a reset reaches the other side after the data that preceded it.
+- The server does not see a connection that was both opened and closed during a partition.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from cluster.core.types import Micros, Rng
+from cluster.external.proxy.delay_queue import DelayQueue
+from cluster.external.proxy.links import Link
+from cluster.external.proxy.relay import Relay, RelayEnd
+
+
+class ServerConnection(Relay):
+    """Forwards bytes between a caller and a server. The base class `Relay` queues the data and calls the hooks below.
+
+    Args:
+        links: The link from the caller to the server, and the link back.
+        dial: Starts a task that connects the given end to the server. The task's result is whether it succeeded.
+        on_closed: Called once, after the connection has closed.
+    """
+
+    def __init__(
+        self,
+        links: tuple[Link, Link],
+        rng: Rng,
+        now_us: Callable[[], Micros],
+        dial: Callable[[RelayEnd], asyncio.Task[bool]],
+        on_closed: Callable[[ServerConnection], object],
+    ) -> None:
+        super().__init__(DelayQueue(rng, lossy=False), DelayQueue(rng, lossy=False), now_us)
+        self.forward, self.backward = links
+        self._dial = dial
+        self._notify_closed = on_closed
+        self._dialing: asyncio.Task[bool] | None = None
+        self._is_closed = False
+        self._count_opened()
+
+    def reassign_links(self, links: tuple[Link, Link]) -> None:
+        """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
+        self.forward.counters.connections -= 1
+        self.forward.counters.open_connections -= 1
+        self.forward, self.backward = links
+        self._count_opened()
+        self.apply_faults()
+
+    def _count_opened(self) -> None:
+        self.forward.counters.connections += 1
+        self.forward.counters.open_connections += 1
+        if self.forward.fault.cut and not self.forward.fault.reject:
+            self.forward.count_blocked(stalled=1)
+
+    def apply_faults(self) -> None:
+        """Apply the links' current faults, and connect to the server unless a partition blocks that direction."""
+        if self.forward.fault.reject or self.backward.fault.reject:
+            (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
+            self.reset()
+            return
+        for link, queue in ((self.forward, self.caller_end.to_opposite), (self.backward, self.target_end.to_opposite)):
+            if link.fault.cut and not queue.cut and queue.waiting_bytes:
+                link.count_blocked(held_bytes=queue.waiting_bytes)
+            queue.set_fault(link.fault, link.throttle)
+            queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
+        if self._dialing is None and not self.forward.fault.cut:
+            self._dialing = self._dial(self.target_end)
+            self._dialing.add_done_callback(self._handle_dial_result)
+        self.pump()
+
+    def _handle_dial_result(self, dialing: asyncio.Task[bool]) -> None:
+        if not dialing.cancelled() and not dialing.result():
+            self.target_end.has_failed = True
+            self.on_lost(self.target_end)
+
+    def on_connected(self, end: RelayEnd) -> None:
+        self.apply_faults()
+
+    def on_data(self, end: RelayEnd, data: bytes) -> None:
+        link = self.forward if end is self.caller_end else self.backward
+        link.counters.reads += 1
+        link.counters.sent_bytes += len(data)
+        if link.fault.cut:
+            link.count_blocked(held_bytes=len(data))
+        super().on_data(end, data)
+
+    def should_read(self, end: RelayEnd) -> bool:
+        # Reading continues during a partition, to count the held bytes and to notice callers that give up.
+        return not end.to_opposite.full
+
+    def on_eof(self, end: RelayEnd) -> bool:
+        """Forward a half-close. Always return True, which keeps the socket open for writing."""
+        if self._dialing is None:
+            # A partition prevented the connection to the server. On a real network the handshake would have timed out.
+            # Keeping such connections would let the retries during a long partition exhaust the connection limit.
+            self.reset()
+        else:
+            end.to_opposite.put(b"", self.now_us())  # delays the EOF like data
+            end.to_opposite.end()
+            self.pump()
+        return True
+
+    def propagate_close(self, end: RelayEnd) -> None:
+        """Close `end` in the same way as the opposite socket was closed: by a reset, a close or a half-close."""
+        if self.opposite(end).has_failed:
+            end.abort()
+        elif end.has_received_eof or not self.opposite(end).is_open:
+            end.close()
+        else:
+            end.write_eof()
+
+    def on_closed(self) -> None:
+        """Clean up after both ends have closed. Repeated calls do nothing."""
+        if self._is_closed:
+            return
+        self._is_closed = True
+        self.target_end.abort()  # in case it is still connecting
+        if self._dialing is not None:
+            self._dialing.cancel()
+        self.forward.counters.open_connections -= 1
+        self._notify_closed(self)

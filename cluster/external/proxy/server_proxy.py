@@ -1,0 +1,288 @@
+"""The fault-injecting TCP proxy in front of a lab's servers, which are real programs such as etcd.
+
+For example, the server n1 reaches n2 by connecting to n2's proxy port. The proxy asks the kernel which process opened
+the connection, finds n1, and relays the data subject to the faults between n1 and n2.
+
+The process that opened a connection is its *caller*; the kernel knows it as the owner of the connecting socket. A
+caller that is not a server but runs as the same user is a *client*, and no fault applies to it. Connections from other
+users are refused.
+
+Faults and traffic counters are kept per *link*, which is one direction between a caller and a server.
+
+Invariant: the proxy listens and connects only on 127.0.0.1.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from enum import StrEnum
+from functools import partial
+from typing import Any, Final, NamedTuple, TypeVar
+
+from cluster.clock import monotonic
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import Micros, NodeId, Rng
+from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.external.proxy.links import CLIENT, Link, LinkCounters, LinkTable, Partitions
+from cluster.external.proxy.owners import NonNodeOwner, find_owner
+from cluster.external.proxy.relay import RelayEnd, reset_on_close
+from cluster.external.proxy.server_connection import ServerConnection
+from cluster.faults.plan import FaultPlan
+from cluster.runtime.platform.socket_owners import TcpAddress
+from cluster.runtime.platform.sockets import set_connection_option
+
+CONNECTIONS_MAX = 2_048
+# The limit on connections from one caller to one server, so that no caller can use up `CONNECTIONS_MAX`. All clients
+# together count as one caller.
+LINK_CONNECTIONS_MAX = 256
+
+_HOST: Final = "127.0.0.1"
+_ACCEPT_RETRY_S: Final = 0.1
+_UNIDENTIFIED_EOF_TIMEOUT_S: Final = 1.0
+
+_Result = TypeVar("_Result")
+
+
+class Refusal(StrEnum):
+    """Why the proxy reset a new connection, other than for a fault."""
+
+    OTHER_USER = "other_user"
+    UNKNOWN_OWNER = "unknown_owner"  # the caller could not be identified
+    CONNECTION_LIMIT = "connection_limit"
+    TARGET_DOWN = "target_down"
+
+
+class _Route(NamedTuple):
+    """A proxied port: `port` is the proxy's, and `target_port` is the one on which `server` listens."""
+
+    server: NodeId
+    port: int
+    target_port: int
+
+
+class ServerProxy:
+    """The listeners and connections of all servers of a lab. Use it only on the thread of the event loop.
+
+    Args:
+        tasks: The task group that runs the proxy's tasks. Call `close` before leaving it.
+        rng: The random source for latency jitter.
+
+    Attributes:
+        refusals: The number of refused connections, by reason.
+    """
+
+    def __init__(self, tasks: asyncio.TaskGroup, rng: Rng, now_us: Callable[[], Micros] = monotonic.now_us) -> None:
+        self.refusals: Counter[Refusal] = Counter()
+        self._task_group = tasks
+        self._rng = rng
+        self._now_us = now_us
+        self._links = LinkTable()
+        self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
+        self._listeners: list[socket.socket] = []
+        self._unidentified: set[socket.socket] = set()
+        self._connections: dict[ServerConnection, tuple[TcpAddress, _Route]] = {}
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    def listen(self, server: NodeId, port: int, target_port: int) -> None:
+        """Forward connections from `port` to the server's `target_port`. Raise `EnvironmentFailed` if binding fails."""
+        try:
+            listener = socket.create_server((_HOST, port), backlog=LINK_CONNECTIONS_MAX)
+        except OSError as error:
+            raise EnvironmentFailed(f"cannot open the proxy of {server} on port {port}: {error.strerror}") from error
+        listener.setblocking(False)
+        self._listeners.append(listener)
+        self._watch(listener, _Route(server, port, target_port))
+
+    def set_process_group(self, server: NodeId, group: int | None) -> None:
+        """Record the process group of a server that has started, or None for one that has exited.
+
+        A caller is recognized as a server by its process group.
+        """
+        self._groups = {known: name for known, name in self._groups.items() if name != server}
+        if group is None:
+            return
+        self._groups[group] = server
+        # A connection that the server opened before this call was attributed to a client, so look up its caller again.
+        for connection in self._connections:
+            if connection.forward.counters.source == CLIENT:
+                self._start(self._identify_again(connection))
+
+    def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
+        """Replace the faults. They apply to all connections by the time this method returns.
+
+        Args:
+            plan: The combined effect of all faults on each link.
+            partitions: The links of each partition, used only for counting. Blocked traffic is counted for every
+                partition that covers its link.
+        """
+        self._links.set_plan(plan, partitions)
+        for connection in tuple(self._connections):
+            connection.apply_faults()
+
+    def counters(self) -> tuple[LinkCounters, ...]:
+        """Return a snapshot of the counters of every link that has had a connection in either direction."""
+        return self._links.counters()
+
+    def blocked_by_fault(self) -> dict[int, int]:
+        """Return how much each partition has blocked (bytes plus connections), by fault ID.
+
+        A partition that blocked nothing is absent.
+        """
+        return dict(self._links.blocked_by_fault)
+
+    def close(self) -> None:
+        """Stop listening, reset all connections and cancel the proxy's tasks."""
+        while self._listeners:
+            listener = self._listeners.pop()
+            asyncio.get_running_loop().remove_reader(listener)
+            listener.close()
+        for connection in tuple(self._connections):
+            connection.reset()
+        for task in self._tasks:
+            task.cancel()
+        while self._unidentified:
+            self._unidentified.pop().close()
+
+    def _start(self, work: Coroutine[None, None, _Result]) -> asyncio.Task[_Result]:
+        """Run `work` as a task that `close` cancels."""
+        task = self._task_group.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    # ---- new connections --------------------------------------------------------------------------------------------
+
+    def _watch(self, listener: socket.socket, route: _Route) -> None:
+        """Start accepting connections on `listener`, unless it has been closed."""
+        if listener in self._listeners:
+            asyncio.get_running_loop().add_reader(listener, self._accept, listener, route)
+
+    def _accept(self, listener: socket.socket, route: _Route) -> None:
+        try:
+            accepted, source = listener.accept()
+        except (BlockingIOError, ConnectionAbortedError):
+            return
+        except OSError:  # out of descriptors; the listener stays readable, so retrying at once would spin
+            loop = asyncio.get_running_loop()
+            loop.remove_reader(listener)
+            loop.call_later(_ACCEPT_RETRY_S, self._watch, listener, route)
+            return
+        if not source:  # macOS has no peer address for a connection that was reset before it was accepted
+            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
+        elif len(self._connections) + len(self._unidentified) >= CONNECTIONS_MAX:
+            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
+        else:
+            self._unidentified.add(accepted)
+            self._start(self._admit(accepted, source, route))
+
+    async def _admit(self, accepted: socket.socket, source: TcpAddress, route: _Route) -> None:
+        """Identify the caller of an accepted connection, and then relay or refuse the connection."""
+        owner = await self._find_owner(source, route)
+        if owner is NonNodeOwner.UNKNOWN:
+            await self._deliver_unidentified(accepted, route)
+            return
+        self._unidentified.remove(accepted)
+        if owner is NonNodeOwner.OTHER_USER:
+            self._refuse(accepted, Refusal.OTHER_USER)
+            return
+        links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route.server)
+        if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
+            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
+            return
+        set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        dial = partial(self._start_dialing, route.target_port)
+        connection = ServerConnection(links, self._rng, self._now_us, dial, self._connections.pop)
+        self._connections[connection] = (source, route)
+        try:
+            await asyncio.get_running_loop().connect_accepted_socket(lambda: connection.caller_end, accepted)
+        except OSError:
+            accepted.close()
+            connection.reset()
+
+    async def _deliver_unidentified(self, accepted: socket.socket, route: _Route) -> None:
+        """Forward the data of a caller that closed its socket before it could be identified. It gets no response."""
+        data = await _read_until_eof(accepted)
+        # If any server is partitioned from the destination, drop the data, because that server could be the caller.
+        if data is None or (data and self._links.has_partition_to(route.server)):
+            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
+        elif data:
+            await self._send_once(route, data)
+        accepted.close()
+        self._unidentified.remove(accepted)  # only now, so that the buffered data counts towards `CONNECTIONS_MAX`
+
+    async def _send_once(self, route: _Route, data: bytes) -> None:
+        """Deliver `data` to the server on a new connection, and close that connection."""
+        loop = asyncio.get_running_loop()
+        try:
+            with socket.socket() as target:
+                target.setblocking(False)
+                await loop.sock_connect(target, (_HOST, route.target_port))
+                await loop.sock_sendall(target, data)
+        except OSError:
+            self.refusals[Refusal.TARGET_DOWN] += 1
+            return
+        counters = self._links.get(CLIENT, route.server).counters
+        counters.connections += 1
+        counters.reads += 1
+        counters.sent_bytes += len(data)
+
+    def _refuse(self, accepted: socket.socket, reason: Refusal) -> None:
+        self.refusals[reason] += 1
+        with accepted:
+            reset_on_close(accepted)
+
+    async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | NonNodeOwner:
+        """Identify the caller of a connection, in a thread.
+
+        If no server matches, but a server started or exited during the lookup, try again.
+        """
+        while True:
+            groups = self._groups
+            try:
+                owner = await asyncio.to_thread(find_owner, source, (_HOST, route.port), groups)
+            except OSError:  # out of descriptors
+                return NonNodeOwner.UNKNOWN
+            if groups is self._groups or not isinstance(owner, NonNodeOwner):
+                return owner
+
+    async def _identify_again(self, connection: ServerConnection) -> None:
+        """Check again whether a caller that was classified as a client is really a server that has just started."""
+        if connection not in self._connections:
+            return
+        source, route = self._connections[connection]
+        owner = await self._find_owner(source, route)
+        if not isinstance(owner, NonNodeOwner) and connection in self._connections:
+            connection.reassign_links(self._links_between(owner, route.server))
+
+    def _links_between(self, caller: NodeId, server: NodeId) -> tuple[Link, Link]:
+        return self._links.get(caller, server), self._links.get(server, caller)
+
+    def _start_dialing(self, port: int, target_end: RelayEnd) -> asyncio.Task[bool]:
+        return self._start(self._dial(port, target_end))
+
+    async def _dial(self, port: int, target_end: RelayEnd) -> bool:
+        """Connect the server side of a relay, `target_end`, to the server's `port`. Return whether it succeeded."""
+        try:
+            await asyncio.get_running_loop().create_connection(lambda: target_end, _HOST, port)
+        except OSError:
+            self.refusals[Refusal.TARGET_DOWN] += 1
+            return False
+        return True
+
+
+async def _read_until_eof(connection: socket.socket) -> bytes | None:
+    """Return all that the peer wrote, or None if it is still connected, has reset the connection or wrote too much."""
+    connection.setblocking(False)
+    data = bytearray()
+    try:
+        async with asyncio.timeout(_UNIDENTIFIED_EOF_TIMEOUT_S):
+            while chunk := await asyncio.get_running_loop().sock_recv(connection, WAITING_BYTES_MAX):
+                data += chunk
+                if len(data) > WAITING_BYTES_MAX:
+                    return None
+    except OSError:  # includes the timeout
+        return None
+    return bytes(data)

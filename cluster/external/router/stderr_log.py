@@ -1,0 +1,87 @@
+"""Saves the nodes' stderr to their log files, and also reports the lines as events, up to a rate limit."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.maelstrom.control import ProblemKind
+from cluster.external.maelstrom.outbox import Outbox
+from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
+
+LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
+LINES_PER_S_MAX: Final = 1_000  # per node
+_BATCH_LINES_MAX = 500
+
+
+class StderrLog:
+    """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID.
+
+    When a log first loses output, a warning goes to `outbox`.
+    """
+
+    def __init__(self, directory: Path, outbox: Outbox, names: Mapping[NodeId, str] | None = None) -> None:
+        self._outbox = outbox
+        self._truncated: set[NodeId] = set()
+        self._directory = directory
+        self._names = names or {}
+        self._files: dict[NodeId, int] = {}
+        self._partial: dict[NodeId, bytes] = {}
+        self._lines: list[StderrLine] = []
+        self._skipped = 0
+        self._second = 0
+        self._lines_this_second = Counter[NodeId]()
+
+    def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
+        """Handle a node's output. Empty `data` marks the end of a process's output."""
+        try:
+            self._save(node, data)
+        except OSError as error:  # a full disk must not end the run
+            self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
+        *lines, partial = (self._partial.pop(node, b"") + data).split(b"\n")
+        if data:
+            self._partial[node] = partial[: 4 * STDERR_CHARS_MAX]
+        elif partial:
+            lines.append(partial)
+        if now_us // SECOND != self._second:
+            self._second = now_us // SECOND
+            self._lines_this_second.clear()
+        reported = lines[: LINES_PER_S_MAX - self._lines_this_second[node]]
+        self._lines_this_second[node] += len(reported)
+        self._skipped += len(lines) - len(reported)
+        for line in reported:
+            self._lines.append(StderrLine(now_us, node, line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]))
+
+    def _save(self, node: NodeId, data: bytes) -> None:
+        name = self._names.get(node, node)
+        if node not in self._files:
+            self._files[node] = os.open(self._directory / f"{name}.log", os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o600)
+        descriptor = self._files[node]
+        while data:  # on a full disk, only the write after a partial one fails
+            data = data[os.write(descriptor, data) :]
+        if os.lseek(descriptor, 0, os.SEEK_CUR) > LOG_BYTES_MAX:
+            os.close(self._files.pop(node))
+            rotated = self._directory / f"{name}.log.1"
+            if rotated.exists():
+                self._report_truncation(node, f"its start was discarded after {2 * LOG_BYTES_MAX >> 20} MiB")
+            os.replace(self._directory / f"{name}.log", rotated)
+
+    def _report_truncation(self, node: NodeId, cause: str) -> None:
+        if node not in self._truncated:
+            self._truncated.add(node)
+            text = f"{self._names.get(node, node)}.log is incomplete: {cause}"
+            self._outbox.report_problem("", f"log of {node}", text, ProblemKind.WARNING)
+
+    def take(self, now_us: Micros) -> list[StderrLogged]:
+        """Return the lines collected since the last call, as events."""
+        events = [
+            StderrLogged(now_us, tuple(self._lines[start : start + _BATCH_LINES_MAX]), 0 if start else self._skipped)
+            for start in range(0, max(len(self._lines), bool(self._skipped)), _BATCH_LINES_MAX)
+        ]
+        self._lines = []
+        self._skipped = 0
+        return events

@@ -1,0 +1,148 @@
+"""Expands the placeholders in a *server file*, the TOML file that describes real servers, such as etcd, for a lab.
+
+A *placeholder* is a name in braces, and the name may contain dots. For example, `{data}` is the server's data
+directory, and `{peer.proxy}` is the port of the proxy in front of its port named "peer". Other braces, as in JSON or in
+the regular expression `a{2,3}`, are literal, and `{{name}}` stands for the text `{name}`.
+
+One table, such as `[server.etcd]`, can describe several servers. They form a *group*.
+
+Invariant: substituted values are never expanded again.
+"""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from cluster.core.types import NodeId
+from cluster.external.server_file.errors import ServerFileError
+from cluster.external.server_file.model import Allocation, Client, Probe, Server, ServerFile
+from cluster.text.input_limits import SERVER_EXPANDED_CHARS_MAX
+
+_NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
+_PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
+
+
+def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> tuple[Server, ...]:
+    """Return the servers with every placeholder replaced. Raise `ServerFileError` for an unknown placeholder.
+
+    `allocations` holds each server's data directory and port numbers, and `run_id` is the value of `{run_id}`.
+    """
+    expander = _Expander(file, allocations, run_id)
+    return tuple(map(expander.expand_server, file.servers))
+
+
+class _Expander:
+    """Expands the placeholders of one file. In its methods, `key` is the TOML key to name in an error message."""
+
+    def __init__(self, file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> None:
+        self._file = file
+        self._expanded_chars = 0
+        self._lists: dict[str, str] = {}
+        shared = {"run_id": run_id}
+        for server in file.servers:
+            shared |= _port_values(allocations[server.node], f"{server.name}.")
+        self._values = {
+            server.node: shared
+            | _port_values(allocations[server.node], "")
+            | {"name": server.name, "index": str(server.index), "data": allocations[server.node].data_dir}
+            for server in file.servers
+        }
+        for server in file.servers:
+            if server.index == 1:
+                self._expand_lists(server)
+
+    def _expand_lists(self, first: Server) -> None:
+        """Compute the values of the `{each.NAME}` placeholders of the group whose first server is `first`.
+
+        The file defines a template for each NAME. The template is expanded once per server of the group, and the
+        results are joined into one value. For example, the template `{peer.proxy}` gives a list of proxy ports such as
+        "7001,7002,7003".
+        """
+        group = [server for server in self._file.servers if server.group == first.group]
+        for name, template in first.each.items():
+            key = f"each.{name}"
+            items = [self._expand(server, key, template.text) + template.separator for server in group]
+            self._count(first, key, len(template.separator) * len(group))
+            self._lists[f"{first.group}.{key}"] = "".join(items).removesuffix(template.separator)
+
+    def expand_server(self, server: Server) -> Server:
+        self._values[server.node] |= self._lists
+        self._values[server.node] |= {
+            f"each.{name}": self._lists[f"{server.group}.each.{name}"] for name in server.each
+        }
+        return replace(
+            server,
+            command=tuple(self._expand(server, "command", word) for word in server.command),
+            env={name: self._expand(server, f"env.{name}", value) for name, value in server.env.items()},
+            files={path: self._expand(server, f'file."{path}"', text) for path, text in server.files.items()},
+            each={},
+            ready=server.ready and self._expand_probe(server, "ready", server.ready),
+            role=server.role and self._expand_probe(server, "role", server.role),
+            client=server.client and self._expand_client(server, server.client),
+            address=self._expand(server, "client", server.address),
+        )
+
+    def _expand_probe(self, server: Server, key: str, probe: Probe) -> Probe:
+        url_key, payload_key = ("http", "post") if probe.is_http else ("tcp", "send")
+        return Probe(
+            url=self._expand(server, f"{key}.{url_key}", probe.url),
+            payload=probe.payload and self._expand(server, f"{key}.{payload_key}", probe.payload),
+            expect=self._expand(server, f"{key}.expect", probe.expect, is_pattern=True),
+            leader=self._expand(server, f"{key}.leader", probe.leader, is_pattern=True),
+            term=self._expand(server, f"{key}.term", probe.term, is_pattern=True),
+        )
+
+    def _expand_client(self, server: Server, client: Client) -> Client:
+        command = tuple(self._expand(server, "client", word) for word in client.command)
+        return replace(client, address=self._expand(server, "client", client.address), command=command)
+
+    def _expand(self, server: Server, key: str, template: str, *, is_pattern: bool = False) -> str:
+        """Replace the placeholders in `template`. If it is a regular expression (`is_pattern`), escape the values."""
+        values = self._values[server.node]
+
+        def substitute(found: re.Match[str]) -> str:
+            if found["escaped"]:
+                return found["escaped"]
+            value = values.get(found["name"])
+            if value is None:
+                raise self._error(server, key, self._describe_unknown(server, key, found["name"]))
+            self._count(server, key, len(value))
+            return re.escape(value) if is_pattern else value
+
+        self._count(server, key, len(template))
+        return _PLACEHOLDER.sub(substitute, template)
+
+    def _count(self, server: Server, key: str, chars: int) -> None:
+        """Add `chars` to the size of the expanded file, and raise `ServerFileError` if that exceeds the limit."""
+        self._expanded_chars += chars
+        if self._expanded_chars > SERVER_EXPANDED_CHARS_MAX:
+            raise self._error(server, key, f"the expanded file exceeds {SERVER_EXPANDED_CHARS_MAX:,} characters")
+
+    def _describe_unknown(self, server: Server, key: str, name: str) -> str:
+        values = self._values[server.node]
+        unknown = f"unknown placeholder {{{name}}}"
+        port = name.removesuffix(".proxy")
+        group, _, rest = name.partition(".")
+        if key.startswith("each.") and "each" in name.split("."):
+            return f"an `each` template cannot contain {{{name}}}"
+        if port in values and ("." in port or port in server.ports):
+            return f"{unknown}; add {port.rpartition('.')[2]!r} to that server's `proxied` list"
+        if f"{group}1.{rest}" in values:
+            return f"{unknown}; {group} has several instances, so name one, as in {{{group}1.{rest}}}"
+        close = difflib.get_close_matches(name.lower(), values, n=1, cutoff=0.7)
+        if close:
+            return f"{unknown}; did you mean {{{close[0]}}}?"
+        return f"{unknown}; declare the port in `ports`, or write {{{{{name}}}}} for literal braces"
+
+    def _error(self, server: Server, key: str, reason: str) -> ServerFileError:
+        return ServerFileError(self._file.path, f"server.{server.group}.{key}", reason)
+
+
+def _port_values(allocation: Allocation, prefix: str) -> dict[str, str]:
+    """Return the values of a server's `PORT` and `PORT.proxy` placeholders, with `prefix` before each name."""
+    direct = {f"{prefix}{name}": str(port) for name, port in allocation.ports.items()}
+    return direct | {f"{prefix}{name}.proxy": str(port) for name, port in allocation.proxy_ports.items()}

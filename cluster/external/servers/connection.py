@@ -1,0 +1,36 @@
+"""A TCP connection to a server on the loopback interface, for probes and workload clients."""
+
+from __future__ import annotations
+
+import asyncio
+
+from cluster.external.server_file.model import LOOPBACK
+
+
+class InvalidResponse(OSError):
+    """A server's response does not follow the protocol that the client speaks."""
+
+
+class Connection:
+    """A stream connection that reports every failure as an `OSError`, under both asyncio and uvloop."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.reader = reader
+        self._writer = writer
+
+    @classmethod
+    async def open(cls, port: int) -> Connection:
+        return cls(*await asyncio.open_connection(LOOPBACK, port))
+
+    @property
+    def is_open(self) -> bool:
+        return not self.reader.at_eof() and not self._writer.is_closing()
+
+    def send(self, data: bytes) -> None:
+        if self._writer.is_closing():  # uvloop would raise RuntimeError
+            raise ConnectionResetError("connection closed by the server")
+        self._writer.write(data)
+
+    def close(self) -> None:
+        """Close the connection at once, even if the server is not reading."""
+        self._writer.transport.abort()

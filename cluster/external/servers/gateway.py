@@ -1,0 +1,174 @@
+"""Carries the workload's requests to the servers under test, such as the members of an etcd cluster.
+
+The workload (`maelstrom.clients.Clients`) sends its requests as JSON messages in Maelstrom's format, and
+records the responses in the history. For each server, one of two components translates these messages to the server's
+own protocol:
+- A *built-in client*, which exists for etcd and Redis.
+- An *adapter*, a user's program that exchanges messages on stdin and stdout. It must first acknowledge `init`.
+
+Invariant: no network fault applies to these requests, even if they pass through a proxy that injects faults into the
+traffic between servers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.maelstrom.clients import Clients
+from cluster.external.maelstrom.control import ProblemKind
+from cluster.external.maelstrom.message import (
+    TYPE_CHARS_MAX,
+    InvalidMessage,
+    Message,
+    build_line,
+    decode_body,
+    parse_line,
+)
+from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.maelstrom.workloads.base import Workload
+from cluster.external.router.pipes import NodePipes
+from cluster.external.server_file.model import Server
+from cluster.external.servers.adapter import Adapter
+from cluster.external.servers.etcd_client import EtcdClient
+from cluster.external.servers.kv_client import KvClient
+from cluster.external.servers.live_clock import LiveClock
+from cluster.external.servers.redis_client import RedisClient
+
+_BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}
+
+
+class Gateway:
+    """Sends the workload's requests to the servers, and calls `on_response` after each response.
+
+    The gateway creates the workload's `Clients` (the attribute `clients`), and implements their `Transport` protocol:
+    `has_duplicated`, `next_id` and `send`. Problems are reported to `outbox`.
+    """
+
+    has_duplicated = False  # the gateway never delivers a message twice
+
+    def __init__(
+        self,
+        servers: Sequence[Server],
+        workload: Workload,
+        clock: LiveClock,
+        outbox: Outbox,
+        tasks: asyncio.TaskGroup,
+        on_response: Callable[[], None],
+    ) -> None:
+        self._names = {server.node: server.name for server in servers}
+        self._workload = workload
+        self._clock = clock
+        self._outbox = outbox
+        self._tasks = tasks
+        self._on_response = on_response
+        self._built_in = {
+            server.node: _BUILT_IN[server.client.kind](server.client.port, partial(self._warn, server.node))
+            for server in servers
+            if server.client and server.client.kind in _BUILT_IN
+        }
+        self._adapters: dict[NodeId, Adapter] = {}
+        self._adapter_started_us: dict[NodeId, Micros] = {}  # of those that have not acknowledged `init`
+        self._ready_servers: set[NodeId] = set()
+        self._requests: dict[str, asyncio.Task[None]] = {}  # of the built-in clients, by client name
+        self.clients = Clients(workload, self, clock, outbox, allows_extra_fields=True)
+
+    def next_id(self) -> int:
+        return 0  # requests to servers are not logged, so they need no ID
+
+    def send(self, message: Message) -> None:
+        if message.dest in self._adapters:
+            self._adapters[message.dest].send(message.line)
+        else:
+            self._requests[message.src] = self._tasks.create_task(self._execute(message))
+
+    def set_server_ready(self, node: NodeId, is_ready: bool) -> None:
+        """Record whether a server is ready. A server with an adapter gets requests only when both are ready."""
+        if is_ready:
+            self._ready_servers.add(node)
+        else:
+            self._ready_servers.discard(node)
+        if node in self._built_in:
+            self._built_in[node].close()
+        self._update_ready(node)
+
+    def expire(self, init_timeout_us: Micros) -> None:
+        """Time out overdue requests and close their connections.
+
+        Also report each adapter that has not acknowledged `init` within `init_timeout_us`.
+        """
+        self.clients.time_out_overdue()
+        for name in [name for name in self._requests if not self.clients.is_pending(name)]:
+            self._requests.pop(name).cancel()
+        for node, started_us in list(self._adapter_started_us.items()):
+            if self._clock.lab_us - started_us >= init_timeout_us:
+                del self._adapter_started_us[node]
+                text = f"did not acknowledge init within {init_timeout_us / SECOND:g} s; check that it flushes stdout"
+                self._report_adapter(node, text, ProblemKind.ADAPTER_FATAL)
+
+    def close(self) -> None:
+        """Cancel all requests, and close the connections and the adapters' stdin."""
+        for task in self._requests.values():
+            task.cancel()
+        for client in self._built_in.values():
+            client.close()
+        for node in list(self._adapters):
+            self.disconnect_adapter(node)
+
+    def _update_ready(self, node: NodeId) -> None:
+        # `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
+        has_client = node in self._built_in or (node in self._adapters and self._adapters[node].is_ready)
+        if has_client and node in self._ready_servers:
+            self.clients.ready.add(node)
+        else:
+            self.clients.ready.discard(node)
+
+    def _receive(self, message: Message) -> None:
+        if not self.clients.exists(message.dest):
+            raise InvalidMessage(f"unknown dest {message.dest[:TYPE_CHARS_MAX]!r}; respond to the request's src")
+        self._clock.update()
+        self._on_response()
+        self.clients.receive(message)
+
+    # ---- built-in clients -------------------------------------------------------------------------------------------
+
+    async def _execute(self, request: Message) -> None:
+        """Send a request through the server's built-in client, and pass the response to the workload."""
+        body = await self._built_in[request.dest].execute(decode_body(request))
+        del self._requests[request.src]
+        line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
+        self._receive(parse_line(0, request.dest, line))
+
+    def _warn(self, node: NodeId, text: str) -> None:
+        self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", ProblemKind.WARNING)
+
+    # ---- adapters ---------------------------------------------------------------------------------------------------
+
+    def connect_adapter(self, node: NodeId, pipes: NodePipes) -> None:
+        setup = [{"type": "init", "node_id": node, "node_ids": list(self._names)}]
+        setup += filter(None, [self._workload.setup_request()])
+        self._adapter_started_us[node] = self._clock.lab_us
+        self._adapters[node] = Adapter(
+            node,
+            pipes,
+            setup,
+            partial(self._handle_adapter_ready, node),
+            self._receive,
+            partial(self._report_adapter, node),
+        )
+
+    def disconnect_adapter(self, node: NodeId) -> None:
+        if node in self._adapters:
+            self._adapters.pop(node).close()
+        self._adapter_started_us.pop(node, None)
+        self._update_ready(node)
+
+    def _handle_adapter_ready(self, node: NodeId) -> None:
+        self._adapter_started_us.pop(node, None)
+        self._update_ready(node)
+
+    def _report_adapter(self, node: NodeId, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
+        """Report a problem with the adapter of `node`."""
+        self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

@@ -1,0 +1,85 @@
+"""A minimal HTTP/1.1 client for probes and for etcd's JSON gateway. It has no TLS and follows no redirects."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import NamedTuple
+
+from cluster.external.server_file.model import LOOPBACK
+from cluster.external.servers.connection import InvalidResponse
+
+_HEADERS_MAX = 200
+_STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})")
+
+
+class Response(NamedTuple):
+    """A response. `is_reusable` is true if the connection can carry another request."""
+
+    status: int
+    body: bytes
+    is_reusable: bool
+
+
+def build_request(port: int, path: str, body: bytes | None = None) -> bytes:
+    """Return a GET request, or a POST request if there is a body."""
+    if body is None:
+        return f"GET {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\n\r\n".encode()
+    head = f"POST {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\nContent-Type: application/json\r\n"
+    return f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
+
+
+async def read_response(reader: asyncio.StreamReader, bytes_max: int) -> Response:
+    """Read one response, and truncate its body to `bytes_max`. Raise `OSError` if it is incomplete or not HTTP."""
+    try:
+        return await _read_response(reader, bytes_max)
+    except asyncio.IncompleteReadError:
+        raise ConnectionResetError("connection closed by the server") from None
+    except (ValueError, asyncio.LimitOverrunError):
+        raise InvalidResponse("the response is not valid HTTP") from None
+
+
+async def _read_response(reader: asyncio.StreamReader, bytes_max: int) -> Response:
+    status_line = _STATUS_LINE.match(await reader.readuntil(b"\n"))
+    if status_line is None:
+        raise ValueError("invalid status line")
+    status = int(status_line[2])
+    headers = await _read_headers(reader)
+    is_reusable = status_line[1] == b"1" and headers.get(b"connection") != b"close"
+    if headers.get(b"transfer-encoding") == b"chunked":
+        body = await _read_chunks(reader, bytes_max)
+    elif b"content-length" in headers or status in (204, 304):
+        body = await reader.readexactly(min(int(headers.get(b"content-length", 0)), bytes_max))
+    else:
+        body = await _read_until_closed(reader, bytes_max)
+        is_reusable = False
+    return Response(status, body, is_reusable and len(body) < bytes_max)
+
+
+async def _read_headers(reader: asyncio.StreamReader) -> dict[bytes, bytes]:
+    headers: dict[bytes, bytes] = {}
+    for _ in range(_HEADERS_MAX):
+        line = (await reader.readuntil(b"\n")).strip().lower()
+        if not line:
+            return headers
+        name, _colon, value = line.partition(b":")
+        headers[name] = value.strip()
+    raise ValueError("too many headers")
+
+
+async def _read_chunks(reader: asyncio.StreamReader, bytes_max: int) -> bytes:
+    body = bytearray()
+    while size := int((await reader.readuntil(b"\n")).partition(b";")[0], 16):
+        body += await reader.readexactly(min(size, bytes_max - len(body)))
+        if len(body) == bytes_max:
+            return bytes(body)
+        await reader.readuntil(b"\n")
+    await _read_headers(reader)  # the trailers
+    return bytes(body)
+
+
+async def _read_until_closed(reader: asyncio.StreamReader, bytes_max: int) -> bytes:
+    try:
+        return await reader.readexactly(bytes_max)
+    except asyncio.IncompleteReadError as end:
+        return end.partial

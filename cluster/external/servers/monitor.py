@@ -1,0 +1,123 @@
+"""Monitors one server, a real program such as etcd.
+
+After each start, the monitor waits until the server is ready and checks its listening sockets. It then periodically
+probes the server's *role*, that is, whether the server is the leader.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from cluster.core.types import SECOND
+from cluster.external.maelstrom.control import ProblemKind
+from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.server_file.model import LOOPBACK, Probe, Server
+from cluster.external.servers import probes
+from cluster.external.servers.listeners import find_external_listener
+from cluster.external.servers.live_clock import LiveClock
+from cluster.external.servers.roles import RoleTracker
+from cluster.telemetry.events import NodeReady
+from cluster.telemetry.specs import UserNodeOptions
+
+ROLE_INTERVAL_S: Final = 0.25
+_READY_INTERVAL_S = 0.05
+_RESPONSE_CHARS_MAX = 300  # how much of a probe's response a warning quotes
+
+
+class ServerMonitor:
+    """Monitors one server across its restarts.
+
+    It sends readiness and problems to the supervisor through `outbox`, and passes each probed role to `roles`.
+    """
+
+    def __init__(
+        self, server: Server, options: UserNodeOptions, clock: LiveClock, outbox: Outbox, roles: RoleTracker
+    ) -> None:
+        self._server = server
+        self._options = options
+        self._clock = clock
+        self._outbox = outbox
+        self._roles = roles
+        self._has_been_ready = False
+        self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
+
+    async def run(self, epoch: int, pid: int, on_ready: Callable[[], None]) -> None:
+        """Monitor the newly started server process `pid`. The caller must cancel this coroutine when `pid` exits.
+
+        `epoch` increases with each start of the server. `on_ready` is called once the server is ready and has passed
+        `check_listeners`.
+        """
+        await self._wait_until_ready()
+        if not await self.check_listeners(pid):
+            return
+        self._has_been_ready = True
+        on_ready()
+        self._outbox.emit(NodeReady(self._server.node, self._clock.machine_us, epoch, pid, 0, 0))
+        while self._server.role is not None:
+            await self._probe_role(self._server.role)
+            await asyncio.sleep(ROLE_INTERVAL_S)
+
+    async def check_listeners(self, pid: int) -> bool:
+        """Return whether the server listens only on loopback. If it does not, report a usage error.
+
+        The check covers the process group that `pid` leads. With `--allow-external`, skip the check and return True.
+        """
+        address = "" if self._options.allows_external else await asyncio.to_thread(find_external_listener, pid)
+        self._clock.update()
+        if address:
+            text = f"{self._server.name} listens on {address}; bind to {LOOPBACK} or pass --allow-external"
+            self._outbox.report_problem(self._server.node, "listener", text, ProblemKind.MISCONFIGURED)
+        return not address
+
+    def describe_last_role_probe(self) -> str:
+        """Explain why the latest role probe did not identify a leader."""
+        result = self._last_role
+        if isinstance(result, str):
+            return result
+        assert self._server.role is not None
+        text = " ".join(result.text.split())
+        ellipsis = "..." if len(text) > _RESPONSE_CHARS_MAX else ""
+        response = f"the HTTP {result.status} response" if result.status else "the response"
+        return f"{response} does not match '{self._server.role.leader}': {text[:_RESPONSE_CHARS_MAX]}{ellipsis}"
+
+    async def _wait_until_ready(self) -> None:
+        timeout_us = self._options.init_timeout_us
+        deadline_us: float = self._clock.lab_us + timeout_us
+        while reason := await self._explain_unready():
+            self._clock.update()
+            if self._clock.lab_us >= deadline_us:
+                deadline_us = float("inf")
+                text = f"{self._server.name} not ready after {timeout_us / SECOND:g} s: {reason}"
+                severity = ProblemKind.WARNING if self._has_been_ready else ProblemKind.FATAL
+                self._outbox.report_problem(self._server.node, "ready", text, severity)
+            await asyncio.sleep(_READY_INTERVAL_S)
+
+    async def _explain_unready(self) -> str:
+        """Probe the server once. Return why it is not ready, or ""."""
+        server = self._server
+        await self._clock.wait_until_running()
+        try:
+            # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
+            if self._has_been_ready and server.role is not None:
+                await probes.read_role(server.role)
+            elif server.ready is not None:
+                await probes.check_ready(server.ready)
+        except probes.ProbeFailed as error:
+            return str(error)
+        return ""
+
+    async def _probe_role(self, probe: Probe) -> None:
+        await self._clock.wait_until_running()
+        freezes = self._clock.freezes
+        try:
+            result = await probes.read_role(probe)
+        except probes.ProbeFailed as error:
+            self._last_role = str(error)
+            if freezes == self._clock.freezes:
+                self._roles.mark_unresponsive(self._server.node)
+            return
+        self._clock.update()
+        self._last_role = result
+        self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term)

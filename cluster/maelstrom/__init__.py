@@ -1,4 +1,0 @@
-"""The pure core of `faultline own`: the Maelstrom protocol, its network, services, clients and workloads.
-
-`engine.Engine` combines the parts. `cluster.router` runs it against the pipes of real processes.
-"""

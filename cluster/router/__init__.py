@@ -1,1 +1,0 @@
-"""The router process of `faultline own`, which connects `cluster.maelstrom` to the pipes of user-supplied nodes."""

@@ -1,0 +1,310 @@
+"""Faults, stream semantics, limits and counters of the proxy for server files, on real sockets."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import socket
+
+import psutil
+import pytest
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import SECOND
+from cluster.external.proxy import owners, server_proxy
+from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.external.proxy.links import CLIENT
+from cluster.external.proxy.relay import reset_on_close
+from cluster.external.proxy.server_proxy import Refusal
+from cluster.faults.plan import LinkFault
+from cluster.runtime.platform.socket_owners import supports_socket_lookup
+from tests.cluster.external.proxy.network import is_silent, process_group_holding, receive, running_network, send, until
+
+pytestmark = pytest.mark.processes
+
+FORWARD_CUT = LinkFault("n1", "n2", cut=True, fault_id=7)
+BACKWARD_CUT = LinkFault("n2", "n1", cut=True, fault_id=7)
+REJECT = (
+    LinkFault("n1", "n2", cut=True, reject=True, fault_id=8),
+    LinkFault("n2", "n1", cut=True, reject=True, fault_id=8),
+)
+HOUR_US = 3_600 * SECOND
+
+
+@pytest.fixture(autouse=True, params=["native", "psutil"])
+def lookup(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    """Run each test with the platform's owner lookup and with the portable one."""
+    if request.param == "psutil":
+        monkeypatch.setattr(owners, "supports_socket_lookup", lambda: False)
+    return request.param
+
+
+async def test_bytes_are_forwarded_and_counted_per_direction() -> None:
+    async with running_network() as network:
+        caller, target = await network.connect("n1")
+        await send(target, b"hello")
+        assert await receive(caller, 5) == b"hello"
+        forward, backward = network.counters("n1", "n2"), network.counters("n2", "n1")
+        assert (forward.sent_bytes, forward.reads, forward.connections, forward.open_connections) == (1, 1, 1, 1)
+        assert (backward.sent_bytes, backward.connections, backward.blocked) == (5, 0, 0)
+
+
+@pytest.mark.parametrize("fault", [FORWARD_CUT, BACKWARD_CUT])
+async def test_one_way_partition_holds_only_the_bytes_of_its_direction(fault: LinkFault) -> None:
+    async with running_network() as network:
+        sockets = dict(zip(("n1", "n2"), await network.connect("n1"), strict=True))
+        sender, receiver = sockets[fault.source], sockets[fault.target]
+        network.set_faults(fault)
+        assert network.proxy.blocked_by_fault() == {}
+        await send(sender, b"held")
+        await until(lambda: network.counters(fault.source, fault.target).held_bytes == 4)
+        await send(receiver, b"x")
+        assert await receive(sender) == b"x"
+        assert is_silent(receiver)
+        assert network.proxy.blocked_by_fault() == {7: 4}
+        network.set_faults()
+        assert await receive(receiver, 4) == b"held"
+
+
+async def test_partition_affects_neither_clients_nor_other_servers() -> None:
+    async with running_network() as network:
+        network.set_faults(*REJECT)
+        await network.connect("n3")
+        await network.connect()
+        assert network.counters(CLIENT, "n2").sent_bytes == network.counters("n3", "n2").sent_bytes == 1
+        assert network.proxy.blocked_by_fault() == {}
+
+
+async def test_connection_dialed_during_a_partition_completes_after_healing() -> None:
+    async with running_network() as network:
+        network.set_faults(FORWARD_CUT, BACKWARD_CUT)
+        caller = await network.dial("n1")
+        await send(caller, b"x")
+        await until(lambda: network.counters("n1", "n2").held_bytes)
+        assert network.counters("n1", "n2").stalled_connections == 1
+        assert is_silent(caller)
+        with pytest.raises(BlockingIOError):
+            network.listener.accept()
+        network.set_faults()
+        assert await receive(await network.accept()) == b"x"
+
+
+async def test_connection_abandoned_during_a_partition_never_reaches_the_target() -> None:
+    async with running_network() as network:
+        network.set_faults(FORWARD_CUT, BACKWARD_CUT)
+        with await network.dial("n1") as caller:
+            await send(caller, b"stale")
+        await until(lambda: network.counters("n1", "n2").open_connections == 0)
+        network.set_faults()
+        await network.connect("n1")  # fails if the target accepts the abandoned connection first
+
+
+async def test_partition_hides_eof_until_it_heals() -> None:
+    async with running_network() as network:
+        caller, target = await network.connect("n1")
+        network.set_faults(FORWARD_CUT)
+        caller.shutdown(socket.SHUT_WR)
+        for _ in range(3):
+            await send(target, b"x")
+            assert await receive(caller) == b"x"
+        assert is_silent(target)
+        network.set_faults()
+        assert await receive(target) == b""
+
+
+async def test_reject_resets_open_and_new_connections_until_it_heals() -> None:
+    async with running_network() as network:
+        sockets = await network.connect("n1")
+        network.set_faults(*REJECT)
+        for connection in (*sockets, await network.dial("n1")):
+            with pytest.raises(ConnectionResetError):
+                await receive(connection)
+        assert network.counters("n1", "n2").rejected_connections == 2
+        assert network.proxy.blocked_by_fault() == {8: 2}
+        network.set_faults()
+        await network.connect("n1")
+        assert network.counters("n1", "n2").open_connections == 1
+
+
+@pytest.mark.parametrize("closes_first", [0, 1])
+async def test_half_close_leaves_the_other_direction_open(closes_first: int) -> None:
+    async with running_network() as network:
+        sockets = await network.connect("n1")
+        first, second = sockets[closes_first], sockets[1 - closes_first]
+        await send(first, b"request")
+        first.shutdown(socket.SHUT_WR)
+        assert await receive(second, 100) == b"request"
+        await send(second, b"response")
+        second.close()
+        assert await receive(first, 100) == b"response"
+        await until(lambda: network.counters("n1", "n2").open_connections == 0)
+
+
+async def test_reset_by_the_target_reaches_the_caller() -> None:
+    async with running_network() as network:
+        caller, target = await network.connect("n1")
+        reset_on_close(target)
+        target.close()
+        with pytest.raises(ConnectionResetError):
+            await receive(caller)
+
+
+async def test_connection_to_a_stopped_server_is_reset() -> None:
+    async with running_network() as network:
+        network.listener.close()
+        with pytest.raises(ConnectionResetError):
+            await receive(await network.dial("n1"))
+        assert network.proxy.refusals == {Refusal.TARGET_DOWN: 1}
+        await until(lambda: network.counters("n1", "n2").open_connections == 0)
+
+
+@pytest.mark.parametrize("fault", [LinkFault("n1", "n2", delay_us=HOUR_US), LinkFault("n1", "n2", bytes_per_s=1)])
+async def test_healing_releases_delayed_bytes_at_once(fault: LinkFault) -> None:
+    async with running_network() as network:
+        caller, target = await network.connect("n1")
+        network.set_faults(fault)
+        await send(caller, bytes(1_000))
+        await until(lambda: network.counters("n1", "n2").sent_bytes == 1_001)
+        await send(target, b"x")
+        assert await receive(caller) == b"x"
+        assert is_silent(target) or len(target.recv(1_000, socket.MSG_PEEK)) < 1_000
+        network.set_faults()
+        assert await receive(target, 1_000) == bytes(1_000)
+        assert network.proxy.blocked_by_fault() == {}
+
+
+async def test_stream_is_intact_under_changing_faults() -> None:
+    rng = random.Random(1)
+    data = rng.randbytes(2_000_000)
+    faults = [
+        LinkFault("n1", "n2"),
+        LinkFault("n1", "n2", delay_us=2_000, jitter_us=2_000),
+        LinkFault("n1", "n2", bytes_per_s=1_000_000),
+        LinkFault("n1", "n2", loss=0.5, duplicate=0.5, reorder=0.5),
+        FORWARD_CUT,
+    ]
+    async with running_network() as network, asyncio.TaskGroup() as tasks:
+        caller, target = await network.connect("n1")
+        received = tasks.create_task(receive(target, len(data) + 1))
+        for start in range(0, len(data), 5_000):
+            network.set_faults(rng.choice(faults))
+            sent = tasks.create_task(send(caller, data[start : start + 5_000]))
+            await asyncio.sleep(0)
+            if not sent.done():
+                network.set_faults()
+            await sent
+        caller.shutdown(socket.SHUT_WR)
+        network.set_faults(faults[1])
+        assert await received == data
+
+
+async def test_partition_buffers_a_bounded_amount() -> None:
+    data = bytes(16 * 1024 * 1024)
+    async with running_network() as network, asyncio.TaskGroup() as tasks:
+        caller, target = await network.connect("n1")
+        network.set_faults(FORWARD_CUT)
+        tasks.create_task(send(caller, data))
+        await until(lambda: network.counters("n1", "n2").held_bytes > WAITING_BYTES_MAX)
+        for _ in range(20):
+            await send(target, b"x")
+            await receive(caller)
+        assert network.counters("n1", "n2").held_bytes <= 2 * WAITING_BYTES_MAX  # the limit and one read
+        network.set_faults()
+        assert await receive(target, len(data)) == data
+
+
+@pytest.mark.parametrize("limit", ["CONNECTIONS_MAX", "LINK_CONNECTIONS_MAX"])
+async def test_connections_are_bounded(monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+    async with running_network() as network:
+        monkeypatch.setattr(server_proxy, limit, 2)
+        for _ in range(2):
+            await network.connect("n1")
+        with pytest.raises(ConnectionResetError):
+            await receive(await network.dial("n1"))
+        assert network.proxy.refusals == {Refusal.CONNECTION_LIMIT: 1}
+        if limit == "LINK_CONNECTIONS_MAX":
+            await network.connect("n3")
+
+
+async def test_connection_made_before_its_server_was_registered_is_partitioned() -> None:
+    async with running_network() as network:
+        caller, target = await network.connect()
+        network.set_faults(FORWARD_CUT)
+        with process_group_holding(caller) as group:
+            network.proxy.set_process_group("n1", group)
+            await until(lambda: network.counters("n1", "n2").open_connections)
+        await send(caller, b"x")
+        await until(lambda: network.counters("n1", "n2").held_bytes)
+        assert is_silent(target)
+        assert network.counters(CLIENT, "n2").open_connections == 0
+
+
+async def test_other_user_is_refused(monkeypatch: pytest.MonkeyPatch, lookup: str) -> None:
+    other_user = os.geteuid() + 12_345
+    monkeypatch.setattr(os, "geteuid", lambda: other_user)
+    async with running_network() as network:
+        with pytest.raises(ConnectionResetError):
+            await receive(await network.dial())
+        knows_user = lookup == "native" and supports_socket_lookup()
+        assert network.proxy.refusals == {Refusal.OTHER_USER if knows_user else Refusal.UNKNOWN_OWNER: 1}
+        await network.connect("n1")  # a server may run as any user
+
+
+@pytest.mark.parametrize("faults", [(), (BACKWARD_CUT,), (LinkFault("n1", "n3", cut=True),)])
+async def test_data_of_a_caller_that_closed_before_the_lookup_is_delivered(faults: tuple[LinkFault, ...]) -> None:
+    async with running_network() as network:
+        network.set_faults(*faults)
+        with network.new_socket() as caller:
+            caller.connect(("127.0.0.1", network.port))
+            caller.send(b"hello")
+        assert await receive(await network.accept(), 6) == b"hello"
+        assert not network.proxy.refusals
+
+
+@pytest.mark.parametrize(("faults", "data"), [((FORWARD_CUT,), b"x"), (REJECT[1:], b"x"), ((), b"too long")])
+async def test_caller_that_closed_before_the_lookup_bypasses_no_partition_or_limit(
+    monkeypatch: pytest.MonkeyPatch, faults: tuple[LinkFault, ...], data: bytes
+) -> None:
+    monkeypatch.setattr(server_proxy, "WAITING_BYTES_MAX", 4)
+    async with running_network() as network:
+        network.set_faults(*faults)
+        with network.new_socket() as caller:
+            caller.connect(("127.0.0.1", network.port))
+            caller.send(data)
+        await until(lambda: network.proxy.refusals)
+        assert network.proxy.refusals == {Refusal.UNKNOWN_OWNER: 1}
+        assert network.proxy.counters() == ()
+
+
+async def test_overlapping_partitions_are_each_credited_with_the_held_bytes() -> None:
+    second, third, after_heal = (LinkFault("n1", "n2", cut=True, fault_id=lease) for lease in (8, 9, 10))
+    async with running_network() as network:
+        caller, _ = await network.connect("n1")
+        network.set_faults(FORWARD_CUT, second, LinkFault("n3", "n2", cut=True, fault_id=1))
+        await send(caller, b"held")
+        await until(network.proxy.blocked_by_fault)
+        network.set_faults(second, third)
+        network.set_faults()
+        network.set_faults(after_heal)
+        assert network.proxy.blocked_by_fault() == {7: 4, 8: 4, 9: 4}
+
+
+async def test_port_in_use_is_an_environment_error() -> None:
+    async with running_network() as network:
+        with pytest.raises(EnvironmentFailed):
+            network.proxy.listen("n3", network.port, network.port)
+
+
+@pytest.mark.parametrize("iterations", range(5))
+async def test_close_releases_every_descriptor(iterations: int) -> None:
+    async with running_network() as network:
+        await network.connect("n1")  # uvloop opens a spare descriptor with its first connection
+    before = psutil.Process().num_fds()
+    async with running_network() as network:
+        await network.connect("n1")
+        network.new_socket().connect(("127.0.0.1", network.port))
+        for _ in range(iterations):  # close at each stage of accepting the connection
+            await asyncio.sleep(0)
+    await asyncio.get_running_loop().shutdown_default_executor()
+    assert psutil.Process().num_fds() <= before

@@ -1,0 +1,229 @@
+"""Parsing, validation and placeholder expansion of server files."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import msgspec
+import pytest
+
+import cluster
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.server_file.config import SERVER_KEYS, parse_server_file
+from cluster.external.server_file.errors import ServerFileError
+from cluster.external.server_file.loading import load_server_file, require_programs
+from cluster.external.server_file.model import Allocation, Probe, ServerFile
+from cluster.external.server_file.placeholders import expand_servers
+
+EXAMPLES = Path(cluster.__file__).parent / "examples"
+DB = '[server.db]\ncommand = ["db"]\nports = ["client", "peer"]\nproxied = ["peer"]\n'
+
+
+def parse(text):
+    return parse_server_file(text, "lab.toml", WORKLOADS)
+
+
+def expand(file):
+    """Give server N the directory /dN, the ports N000, N001 … and the proxy ports N500, N501 …"""
+    allocations = {
+        server.node: Allocation(
+            data_dir=f"/d{number}",
+            ports={name: number * 1000 + index for index, name in enumerate(server.ports)},
+            proxy_ports={name: number * 1000 + 500 + index for index, name in enumerate(server.proxied)},
+        )
+        for number, server in enumerate(file.servers, 1)
+    }
+    return expand_servers(file, allocations, "run.7")
+
+
+def test_etcd_members_advertise_their_proxies():
+    servers = expand(load_server_file(str(EXAMPLES / "etcd.toml"), WORKLOADS))
+    second = servers[1]
+    assert [(server.node, server.name) for server in servers] == [("n1", "etcd1"), ("n2", "etcd2"), ("n3", "etcd3")]
+    members = ",".join(f"etcd{number}=http://127.0.0.1:{number}500" for number in (1, 2, 3))
+    assert {f"--initial-cluster={members}", "--data-dir=/d2", "--initial-cluster-token=run.7"} <= {*second.command}
+    assert (second.role.port, second.role.path, second.role.payload) == (2001, "/v3/maintenance/status", "{}")
+    assert (second.client.kind, second.client.port, second.address) == ("etcd", 2001, "127.0.0.1:2001")
+
+
+@pytest.mark.parametrize("space", ["", " "])
+def test_etcd_role_patterns_identify_only_the_leader(space):
+    role = expand(load_server_file(str(EXAMPLES / "etcd.toml"), WORKLOADS))[0].role
+    status = '{"header":{"member_id":"71","raft_term":"4"},"leader":"%s","raftTerm":"4"}'.replace(",", f",{space}")
+    assert re.search(role.leader, status % "71")
+    assert not re.search(role.leader, status % "712")
+    assert re.search(role.term, status)[1] == "4"
+
+
+def test_redis_replica_inherits_and_sentinels_wait_for_both():
+    primary, replica, sentinel, *_ = expand(load_server_file(str(EXAMPLES / "redis.toml"), WORKLOADS))
+    assert replica.command[:3] == ("redis-server", "--port", "2000")
+    assert replica.command[len(primary.command) :] == ("--replicaof", "127.0.0.1", "1500")
+    assert replica.is_leader_only
+    assert (sentinel.depends_on, sentinel.address, sentinel.client) == (("n1", "n2"), "127.0.0.1:3000", None)
+    assert "monitor main 127.0.0.1 1500 2\n" in sentinel.files["sentinel.conf"]
+
+
+def test_file_survives_serialization():
+    file = load_server_file(str(EXAMPLES / "etcd.toml"), WORKLOADS)
+    assert msgspec.msgpack.decode(msgspec.msgpack.encode(file), type=ServerFile) == file
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_byte_order_mark_and_crlf_do_not_change_the_servers(tmp_path, encoding):
+    original = EXAMPLES / "redis.toml"
+    (tmp_path / "redis.toml").write_bytes(original.read_text().replace("\n", "\r\n").encode(encoding))
+    servers = load_server_file(str(tmp_path / "redis.toml"), WORKLOADS).servers
+    assert servers == load_server_file(str(original), WORKLOADS).servers
+
+
+@pytest.mark.parametrize(
+    ("template", "expected"),
+    [
+        ('{"a":{"port":{client}}}', '{"a":{"port":1000}}'),
+        ("{} a{2,3} { name } {", "{} a{2,3} { name } {"),
+        ("${{HOME}} {{name}} {name}", "${HOME} {name} db"),
+        ("{{{name}}}", "{{name}}"),
+        ("{index} {db.peer} {db.peer.proxy}", "1 1001 1500"),
+    ],
+)
+def test_only_names_in_braces_are_placeholders(template, expected):
+    assert expand(parse(f"{DB}file.conf = '{template}'"))[0].files == {"conf": expected}
+
+
+def test_placeholder_in_a_regular_expression_matches_literally():
+    ready = expand(parse(DB + 'ready = { tcp = "localhost:{client}", expect = "{run_id}" }'))[0].ready
+    assert re.search(ready.expect, "run.7")
+    assert not re.search(ready.expect, "run-7")
+
+
+def test_each_template_has_a_separator_and_is_visible_to_other_servers():
+    text = DB + 'count = 2\neach.peer = { template = "{index}={peer.proxy}{{x}}", separator = " " }\n'
+    app = expand(parse(text + '[server.app]\ncommand = ["app", "{db.each.peer}", 5]'))[2]
+    assert app.command == ("app", "1=1500{x} 2=2500{x}", "5")
+    assert (app.ready, app.address) == (None, "")
+
+
+def test_server_without_a_ready_probe_waits_for_its_client_port():
+    assert expand(parse(DB))[0].ready == Probe(url="tcp://127.0.0.1:1000")
+
+
+def test_inheritance_merges_tables_and_accumulates_arguments():
+    text = """
+        [server.c]
+        extends = "b"
+        extra_args = ["-c"]
+        env.X = "c"
+        [server.b]
+        extends = "a"
+        extra_args = ["-b"]
+        [server.a]
+        command = ["a"]
+        env = { X = "a", Y = 1 }
+        [server.d]
+        extends = "c"
+        command = ["d"]
+    """
+    c, _, a, d = parse(text).servers
+    assert (c.command, c.env) == (("a", "-b", "-c"), {"X": "c", "Y": "1"})
+    assert (a.env["X"], d.command) == ("a", ("d",))
+
+
+@pytest.mark.parametrize(
+    ("line", "key", "hint"),
+    [
+        ("cuont = 3", "cuont", "'count'"),
+        ('extra_args = ["{peer.prox}"]', "command", "{peer.proxy}"),
+        ('extra_args = ["{client.proxy}"]', "command", "proxied"),
+        ('extra_args = ["${HOME}"]', "command", "{{HOME}}"),
+        ('count = 2\nextra_args = ["{db.client}"]', "command", "{db1.client}"),
+        ('extra_args = "-v"', "extra_args", ""),
+        ("extra_args = [true]", "extra_args", ""),
+        ('extra_args = ["\\u0000"]', "extra_args", ""),
+        ("count = 0", "count", ""),
+        ("count = true", "count", ""),
+        ("count = 33", "count", "32"),
+        ('extends = "db"', "extends", "db -> db"),
+        ('extends = "dbb"', "extends", "'db'"),
+        ('depends_on = ["app"]\n[server.app]\ncommand = ["a"]\ndepends_on = ["db"]', "depends_on", "db -> app -> db"),
+        ('file."../x" = ""', "file", ""),
+        ('file."a/../../x" = ""', "file", ""),
+        ('file."/x" = ""', "file", ""),
+        ('file.a = ""\nfile."a/b" = ""', "file", ""),
+        ('file.app.conf = ""', "file.app", 'file."app.conf"'),
+        ('env."A=B" = ""', "env", ""),
+        ('each.a = "{each.a}"', "each.a", ""),
+        ('ready = { tcp = "example.invalid:80" }', "ready.tcp", ""),
+        ('ready = { tcp = "127.0.0.1:{client}0" }', "ready.tcp", ""),
+        ('ready = { http = "http://127.0.0.1:{client}@example.invalid/" }', "ready.http", ""),
+        ('ready = { http = "https://127.0.0.1:{client}/" }', "ready.http", ""),
+        ('ready = { http = "http://127.0.0.1:{client}/a\\r\\nb" }', "ready.http", ""),
+        ('ready = { http = "http://127.0.0.1:{client}/", send = "x" }', "ready.send", "post"),
+        ('ready = { expect = "x" }', "ready", ""),
+        ('ready = { tcp = "127.0.0.1:{client}", expect = "(" }', "ready.expect", ""),
+        ('ready = { tcp = "127.0.0.1:{client}", expect = "[[:digit:]]" }', "ready.expect", ""),
+        ('role = { tcp = "127.0.0.1:{client}" }', "role.leader", ""),
+        ('role = { tcp = "127.0.0.1:{client}", leader = "x", term = "[0-9]+" }', "role.term", ""),
+        ('client = "redis://example.invalid:6379"', "client", ""),
+        ('client = "./adapter.py"', "client", "list"),
+        ("client = []", "client", ""),
+        ('target = "leader"', "target", "role"),
+        ('target = "laeder"', "target", "'leader'"),
+        ('"a\\n\\u001b" = 1', "a\n\x1b", ""),
+    ],
+)
+def test_invalid_key_is_named_in_a_one_line_error(line, key, hint):
+    with pytest.raises(ServerFileError) as raised:
+        parse(DB + line)
+    assert raised.value.key == f"server.db.{key}"
+    assert hint in raised.value.reason
+    assert str(raised.value).startswith("lab.toml: ")
+    assert str(raised.value).isprintable()
+
+
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [
+        ("", "server"),
+        ('[project]\nname = "x"', "server"),
+        ('[servers.db]\ncommand = ["a"]', "servers"),
+        ('[server]\ncommand = ["a"]', "server.command"),
+        ("[server.db]", "server.db.command"),
+        ('[server.DB]\ncommand = ["a"]', "server.DB"),
+        ('[server.leader]\ncommand = ["a"]', "server.leader"),
+        ('[server.n]\ncommand = ["a"]\ncount = 2', "server.n"),
+        ('[server.all]\ncommand = ["a"]\ncount = 2', "server.all"),
+        (DB + 'count = 2\n[server.db2]\ncommand = ["a"]', "server.db2"),
+        (DB + 'count = 2\n[server.db2]\ncommand = ["a"]\ncount = 2', "server.db2"),
+        ('[server.db]\ncommand = ["a"]\nports = [2379]', "server.db.ports"),
+        ('[server.db]\ncommand = ["a"]\nports = ["data"]', "server.db.ports"),
+        ('[server.db]\ncommand = ["a"]\nports = ["a", "a"]', "server.db.ports"),
+        ('[server.db]\ncommand = ["a"]\nproxied = ["peer"]', "server.db.proxied"),
+        ('workload = "linkv"\n' + DB, "workload"),
+        ('workload = "g-set"\n' + DB + 'client = "redis://127.0.0.1:{client}"', "server.db.client"),
+        (DB + f'count = 32\neach.a = "{"x" * 1000}"\nfile.a = "{"{each.a}" * 1000}"', 'server.db.file."a"'),
+    ],
+    ids=lambda value: value[-40:],
+)
+def test_invalid_file_is_rejected(text, key):
+    with pytest.raises(ServerFileError) as raised:
+        parse(text)
+    assert raised.value.key == key
+
+
+def test_syntax_error_names_the_line():
+    with pytest.raises(UsageError, match=r"^lab\.toml:5: "):
+        parse(DB + "count = \n")
+
+
+def test_missing_program_is_reported_with_its_install_hint():
+    require_programs(parse('[server.db]\ncommand = ["sh"]'))
+    with pytest.raises(EnvironmentFailed, match=r"no-such-db .* apt install db$"):
+        require_programs(parse('[server.db]\ncommand = ["no-such-db"]\ninstall = "apt install db"'))
+
+
+def test_manual_describes_every_key():
+    manual = (EXAMPLES.parent.parent / "docs" / "servers.md").read_text()
+    assert [key for key in SERVER_KEYS if not re.search(rf"^\| `{key}\b", manual, re.MULTILINE)] == []
