@@ -14,6 +14,7 @@ The parser in `grammar` also uses the dialect to decide which verbs are availabl
 
 from __future__ import annotations
 
+import enum
 import re
 from collections.abc import Callable, Mapping
 
@@ -28,6 +29,14 @@ from cluster.core.types import NODE_ID_PATTERN, NODES_MAX, NodeId
 _NODE_RANGE = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
 _NODE_NUMBER_VARIANT = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
 _EXAMPLE_NAMES_MAX = 4
+
+
+class LabKind(enum.Enum):
+    """What a lab runs. The value is the phrase that error messages use."""
+
+    BUILT_IN = "by the built-in nodes"
+    MESSAGE_NODES = "by message nodes (faultline own PROGRAM)"
+    SERVERS = "with a server file (faultline own FILE.toml)"
 
 
 class Dialect(msgspec.Struct, frozen=True):
@@ -63,6 +72,13 @@ class Dialect(msgspec.Struct, frozen=True):
     def is_servers(self) -> bool:
         """Whether this is the dialect of a server file."""
         return bool(self.servers)
+
+    @property
+    def lab_kind(self) -> LabKind:
+        """The kind of lab whose verbs apply. An incident run uses those of the built-in nodes."""
+        if self.is_servers:
+            return LabKind.SERVERS
+        return LabKind.MESSAGE_NODES if self.has_user_nodes else LabKind.BUILT_IN
 
     @property
     def server_names(self) -> tuple[str, ...]:

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from cluster.commands.dialect import LAB, Dialect
+from cluster.commands.dialect import LAB, Dialect, LabKind
 from cluster.commands.line_reader import DURATION_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
@@ -66,16 +66,14 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if name in _VERBS_WITH_FREE_TEXT:
         end = first.column - 1 + len(first.text)
         rest = split(" " * end + text[end:], split_separators=False)
-    if dialect.is_servers:
-        verb = _find_server_verb(name)
-    elif name == "reject":
-        raise UsageError("'reject' is supported only with a server file (faultline own FILE.toml); use 'partition'")
-    elif dialect.has_user_nodes:
-        verb = _find_message_node_verb(name, rest)
+    if dialect.has_user_nodes:
+        verb = _find_user_node_verb(name, rest)
     else:
         verb = BY_SPELLING.get(name) or (INCIDENT_VERBS_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
         raise UnknownVerb(first, _suggest_verb(name, dialect))
+    if dialect.lab_kind not in verb.labs:
+        raise UsageError(_describe_unsupported(verb, dialect.lab_kind))
     line = Line(
         text,
         Word(name, first.column),
@@ -89,12 +87,9 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     return cast("Command", verb.read(line))
 
 
-def _find_message_node_verb(name: str, arguments: list[Word]) -> Verb | None:
-    """Look up a verb for user-supplied node programs. Raise `UsageError` if only the built-in nodes support it."""
+def _find_user_node_verb(name: str, arguments: list[Word]) -> Verb | None:
     from cluster.commands.verbs import user_node_tables, user_nodes
 
-    if name in user_node_tables.BUILT_IN_ONLY:
-        raise UsageError(f"'{BY_SPELLING[name].name}' is supported only by the built-in nodes")
     if name == "dup" and (not arguments or user_nodes.is_message_id(arguments[0])):
         return user_nodes.DUPLICATE_MESSAGE_VERB
     if (
@@ -103,21 +98,17 @@ def _find_message_node_verb(name: str, arguments: list[Word]) -> Verb | None:
         and (user_nodes.is_message_id(arguments[0]) or _is_single_duration(arguments))
     ):
         return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING["late"]  # `delay` with a target is the link fault
-    return user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING.get(name)
+    return BY_SPELLING.get(name) or user_node_tables.MESSAGE_NODE_VERBS_BY_SPELLING.get(name)
 
 
-def _find_server_verb(name: str) -> Verb | None:
-    """Look up a verb for real servers. Raise `UsageError` if servers do not support it."""
-    from cluster.commands.verbs import user_node_tables
-
-    if name in user_node_tables.SERVER_VERBS_BY_SPELLING:
-        return user_node_tables.SERVER_VERBS_BY_SPELLING[name]
-    if _find_message_node_verb(name, []) is not None:
-        raise UsageError(
-            f"'{name}' acts on single messages, but servers exchange TCP byte streams; "
+def _describe_unsupported(verb: Verb, lab: LabKind) -> str:
+    if lab is LabKind.SERVERS and LabKind.MESSAGE_NODES in verb.labs:
+        return (
+            f"'{verb.name}' acts on single messages, but servers exchange TCP byte streams; "
             "use partition, reject, latency or throttle"
         )
-    return None
+    advice = "; use 'partition'" if verb.verb == "reject" else ""
+    return f"'{verb.name}' is supported only {' or '.join(each.value for each in verb.labs)}{advice}"
 
 
 def _is_single_duration(arguments: list[Word]) -> bool:

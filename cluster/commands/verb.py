@@ -1,12 +1,17 @@
-"""`Verb`, the declaration of one command, such as `crash`. Parsing, help, completion and dialogs derive from it."""
+"""`Verb`, the declaration of one command, such as `crash`.
+
+Parsing, help, completion and dialogs derive from it, and so do a fault's glyph, legend entry, narration and menu entry.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 import msgspec
 
 from cluster.commands.command import BaseCommand
+from cluster.commands.dialect import LabKind
 from cluster.commands.line_reader import Line
 from cluster.core.errors import UsageError
 
@@ -27,6 +32,40 @@ ANY_TARGET = "T"  # nodes, and roles such as `leader`
 ANY_NON_VOTER = "N"  # nodes that are not Raft voters, and the name that the next new node would get
 ANY_FAULT_ID = "ID"
 
+EVERY_LAB = tuple(LabKind)  # a value of `Verb.labs`
+
+
+class Choice(NamedTuple):
+    """An entry in one of the dashboard's fault menus.
+
+    Attributes:
+        menu: The name of the action that opens the menu, such as "degrade".
+        text: The command that the entry puts on the command line for editing. {T} stands for the target nodes.
+    """
+
+    menu: str
+    key: str
+    label: str
+    text: str
+
+
+class FaultDisplay(NamedTuple):
+    """How the dashboard presents a fault.
+
+    Attributes:
+        meaning: The fault's name in the legend. Faults with the same glyph share an entry.
+        label: The text beside an affected node, if that is not the verb's stored name.
+        narration: The effect to expect in the built-in cluster, if the narrator has no rule that detects it.
+    """
+
+    glyph: str
+    ascii_glyph: str
+    meaning: str
+    style: str = "warn"
+    label: str = ""
+    narration: str = ""
+    choices: tuple[Choice, ...] = ()
+
 
 class Verb(msgspec.Struct, frozen=True, kw_only=True):
     """A command verb, with its parser and its help.
@@ -42,6 +81,8 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         lasts: Whether the command accepts a duration, such as `for 3s`.
         display_name: The name in help and on screens, such as "partition", if it differs from `verb`.
         aliases: Further spellings that the parser accepts.
+        labs: The kinds of lab that accept the command. The others reject it, and omit it from their help and menus.
+        fault: Set if the command injects a fault that stays active.
     """
 
     verb: str
@@ -56,6 +97,8 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     lasts: bool = False
     display_name: str = ""
     aliases: tuple[str, ...] = ()
+    labs: tuple[LabKind, ...] = (LabKind.BUILT_IN,)
+    fault: FaultDisplay | None = None
 
     @property
     def name(self) -> str:

@@ -11,8 +11,9 @@ Invariant: the example in each verb's help is a valid command.
 
 from __future__ import annotations
 
+from cluster.commands.dialect import LabKind
 from cluster.commands.normalization import normalize_characters
-from cluster.commands.verb import Verb
+from cluster.commands.verb import FaultDisplay, Verb
 from cluster.commands.verbs import (
     data,
     debugging,
@@ -28,8 +29,8 @@ from cluster.commands.verbs import (
     settings,
 )
 
-# The verbs of a lab of built-in nodes.
-VERBS: tuple[Verb, ...] = (
+# In help order.
+_KNOWN_VERBS: tuple[Verb, ...] = (
     *network.VERBS,
     *processes.VERBS,
     *machine.VERBS,
@@ -42,16 +43,21 @@ VERBS: tuple[Verb, ...] = (
     *settings.VERBS,
     *scripting.VERBS,
 )
-# The `reject` verb is not in `VERBS`, because only a lab that runs external servers, such as etcd, accepts it. The
-# lookup tables still include it, so that its faults can be displayed.
-_KNOWN_VERBS = (*VERBS, network.REJECT)
+# The verbs of a lab of built-in nodes.
+VERBS = tuple(verb for verb in _KNOWN_VERBS if LabKind.BUILT_IN in verb.labs)
 BY_STORED_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
+FAULT_DISPLAYS: dict[str, FaultDisplay] = {verb.verb: verb.fault for verb in _KNOWN_VERBS if verb.fault}
 # The verbs that are available only while an incident (a scripted failure scenario) is running.
 INCIDENT_VERBS: tuple[Verb, ...] = incident.VERBS
 INCIDENT_VERBS_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in INCIDENT_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _TIMING_WORDS = ("at", "before", "every", "for")
+
+
+def faults_of(lab: LabKind) -> list[FaultDisplay]:
+    """Return the faults that this kind of lab supports, in help order."""
+    return [verb.fault for verb in _KNOWN_VERBS if verb.fault and lab in verb.labs]
 
 
 def find_leading_verb(line: str) -> Verb | None:

@@ -7,6 +7,7 @@ from cluster.commands.line_reader import Line
 from cluster.commands.quantities import parse_ops_rate
 from cluster.commands.verb import (
     DANGER_NONE,
+    EVERY_LAB,
     Verb,
 )
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
@@ -98,6 +99,7 @@ VERBS = (
         danger=DANGER_NONE,
         help="Write a key through a client.",
         example="put color blue",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="get",
@@ -109,6 +111,7 @@ VERBS = (
         words=READ_MODES,
         help="Read a key through a client.",
         example="get color",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="workload",
@@ -119,5 +122,6 @@ VERBS = (
         words=("on", "off"),
         help="Start or stop the clients, or set their total rate in operations per second.",
         example="workload 40",
+        labs=EVERY_LAB,
     ),
 )

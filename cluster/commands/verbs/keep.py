@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand
 from cluster.commands.verb import (
     DANGER_NONE,
+    EVERY_LAB,
     Verb,
 )
 
@@ -25,5 +26,6 @@ VERBS = (
         danger=DANGER_NONE,
         help="Keep the lab running after all clients detach, like --keep.",
         example="keep",
+        labs=EVERY_LAB,
     ),
 )

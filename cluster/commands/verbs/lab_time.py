@@ -12,6 +12,7 @@ from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_NONE,
     DANGER_REVERSIBLE,
+    EVERY_LAB,
     Verb,
 )
 from cluster.commands.verbs.processes import Resume
@@ -115,6 +116,7 @@ VERBS = (
         undo="resume the lab",
         help="Freeze all nodes, clients and clocks to inspect the cluster.",
         example="freeze",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="thaw",
@@ -127,6 +129,7 @@ VERBS = (
         words=(ANY_TARGET,),
         help="Resume the frozen lab, or resume the paused targets T (SIGCONT).",
         example="resume",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="to",
@@ -138,6 +141,7 @@ VERBS = (
         undo="cancel with 'resume'",
         help="Run until the next leader is elected, then freeze the lab.",
         example="to role leader",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="pace",

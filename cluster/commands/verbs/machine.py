@@ -10,6 +10,8 @@ from cluster.commands.line_reader import Line, invalid_quantity, parse_duration_
 from cluster.commands.quantities import format_exact_duration, format_number, parse_duration, parse_number
 from cluster.commands.verb import (
     ANY_TARGET,
+    Choice,
+    FaultDisplay,
     Verb,
 )
 from cluster.commands.words import invalid_word
@@ -95,6 +97,13 @@ VERBS = (
         help="Step the nodes' clocks forward or back.",
         undo="remove the clock skew",
         example="skew n2 +500ms",
+        fault=FaultDisplay(
+            "◷",
+            "c",
+            "clock skew",
+            narration="Raft and φ use elapsed time, so they ignore a clock offset but not a forward jump",
+            choices=(Choice("clock", "s", "skew", "skew {T} +500ms"),),
+        ),
     ),
     Verb(
         verb="drift",
@@ -106,6 +115,13 @@ VERBS = (
         help="Run the nodes' clocks faster (factor above 1) or slower.",
         undo="restore the normal clock rate",
         example="drift n2 1.02",
+        fault=FaultDisplay(
+            "◷",
+            "c",
+            "drift",
+            narration="the node's timeouts fire earlier or later than those of its peers",
+            choices=(Choice("clock", "d", "drift", "drift {T} 1.05"),),
+        ),
     ),
     Verb(
         verb="disk",
@@ -117,5 +133,16 @@ VERBS = (
         help="Make the nodes' disks slow, hang or fail.",
         undo="restore the disks",
         example="disk leader hang",
+        fault=FaultDisplay(
+            "▤",
+            "d",
+            "disk fault",
+            narration="the node must persist writes before acknowledging them, so it responds late or not at all",
+            choices=(
+                Choice("disk", "s", "slow", "disk {T} slow 200ms"),
+                Choice("disk", "h", "hang", "disk {T} hang"),
+                Choice("disk", "f", "fail", "disk {T} fail"),
+            ),
+        ),
     ),
 )

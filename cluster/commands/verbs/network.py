@@ -11,6 +11,7 @@ from typing import Self
 import msgspec
 
 from cluster.commands.command import BaseCommand, NodeCommand, duration_suffix
+from cluster.commands.dialect import LabKind
 from cluster.commands.line_reader import (
     Line,
     invalid_quantity,
@@ -32,6 +33,9 @@ from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Targets, format_targets
 from cluster.commands.verb import (
     ANY_TARGET,
+    EVERY_LAB,
+    Choice,
+    FaultDisplay,
     Verb,
 )
 from cluster.commands.words import invalid_word
@@ -338,19 +342,6 @@ def _parse_throttle(line: Line) -> Throttle:
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
 
 
-# Available only in a lab that runs external servers.
-REJECT = Verb(
-    verb="reject",
-    read=_parse_reject,
-    group="network",
-    lasts=True,
-    usage="reject A B | C D",
-    help="Reset the connections between the sides, and refuse new ones.",
-    undo="accept connections again",
-    example="reject leader | rest",
-    words=(ANY_TARGET, "|"),
-)
-
 VERBS = (
     Verb(
         verb="cut",
@@ -364,6 +355,8 @@ VERBS = (
         undo="restore connectivity",
         example="partition leader | rest",
         words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">"),
+        labs=EVERY_LAB,
+        fault=FaultDisplay("╳", "/", "partition", label="╳ partition"),
     ),
     Verb(
         verb="isolate",
@@ -375,6 +368,8 @@ VERBS = (
         help="Partition each target from all other nodes.",
         undo="restore connectivity",
         example="isolate leader for 5s",
+        labs=EVERY_LAB,
+        fault=FaultDisplay("╳", "/", "isolation", label="╳ isolated"),
     ),
     Verb(
         verb="slow",
@@ -388,6 +383,16 @@ VERBS = (
         help="Delay messages from A to B, or all messages to and from T.",
         undo="remove the added latency",
         example="latency n1>n2 80ms ±20ms",
+        labs=EVERY_LAB,
+        fault=FaultDisplay(
+            "»",
+            ">",
+            "latency",
+            label="~ latency",
+            narration="writes wait for a majority to respond; "
+            "the leader is stable while latency is below the election timeout",
+            choices=(Choice("degrade", "d", "latency", "latency {T} 80ms ±20ms"),),
+        ),
     ),
     Verb(
         verb="loss",
@@ -399,6 +404,15 @@ VERBS = (
         help="Drop this percentage of messages.",
         undo="stop dropping messages",
         example="loss all 20%",
+        labs=(LabKind.BUILT_IN, LabKind.MESSAGE_NODES),
+        fault=FaultDisplay(
+            "∴",
+            ":",
+            "packet loss",
+            label="~ loss",
+            narration="Raft retries until it gets a response, and gossip spreads through other peers",
+            choices=(Choice("degrade", "l", "loss", "loss {T} 20%"),),
+        ),
     ),
     Verb(
         verb="dup",
@@ -411,6 +425,14 @@ VERBS = (
         help="Deliver this percentage of messages twice.",
         undo="stop duplicating messages",
         example="dup all 5%",
+        labs=(LabKind.BUILT_IN, LabKind.MESSAGE_NODES),
+        fault=FaultDisplay(
+            "∷",
+            ":",
+            "duplication",
+            narration="receivers must detect duplicates and apply each message only once",
+            choices=(Choice("degrade", "u", "duplicate", "dup {T} 10%"),),
+        ),
     ),
     Verb(
         verb="reorder",
@@ -422,6 +444,14 @@ VERBS = (
         help="Deliver this percentage of messages out of order.",
         undo="stop reordering messages",
         example="reorder followers 10%",
+        labs=(LabKind.BUILT_IN, LabKind.MESSAGE_NODES),
+        fault=FaultDisplay(
+            "↕",
+            "%",
+            "reordering",
+            narration="receivers must ignore stale messages that arrive late",
+            choices=(Choice("degrade", "o", "reorder", "reorder {T} 20%"),),
+        ),
     ),
     Verb(
         verb="throttle",
@@ -433,5 +463,26 @@ VERBS = (
         help="Limit the bandwidth between nodes.",
         undo="remove the bandwidth limit",
         example="throttle leader 64kB/s",
+        labs=EVERY_LAB,
+        fault=FaultDisplay(
+            "▾",
+            "v",
+            "bandwidth limit",
+            narration="messages queue on the throttled link, so the follower on that link lags",
+            choices=(Choice("degrade", "t", "throttle", "throttle {T} 64kB/s"),),
+        ),
+    ),
+    Verb(
+        verb="reject",
+        read=_parse_reject,
+        group="network",
+        lasts=True,
+        usage="reject A B | C D",
+        help="Reset the connections between the sides, and refuse new ones.",
+        undo="accept connections again",
+        example="reject leader | rest",
+        words=(ANY_TARGET, "|"),
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay("╳", "/", "connection reset"),
     ),
 )

@@ -12,6 +12,8 @@ from cluster.commands.verb import (
     DANGER_DATA_LOSS,
     DANGER_MEMORY_LOSS,
     DANGER_NONE,
+    EVERY_LAB,
+    FaultDisplay,
     Verb,
 )
 from cluster.core.types import Micros, NodeId
@@ -97,6 +99,8 @@ VERBS = (
         help="Pause the processes (SIGSTOP), like a long GC pause or a stalled VM.",
         undo="resume with SIGCONT",
         example="pause leader 2s",
+        labs=EVERY_LAB,
+        fault=FaultDisplay("‖", "=", "pause", style="paused", label="‖ pause"),
     ),
     Verb(
         verb="crash",
@@ -110,6 +114,8 @@ VERBS = (
         help="Kill the processes (SIGKILL); only data on disk survives.",
         undo="restart from disk",
         example="crash leader",
+        labs=EVERY_LAB,
+        fault=FaultDisplay("✖", "x", "crash", style="dead", label="✖ crash"),
     ),
     Verb(
         verb="restart",
@@ -121,6 +127,7 @@ VERBS = (
         danger=DANGER_NONE,
         help="Restart crashed processes from their data on disk.",
         example="restart n3",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="wipe",
@@ -131,5 +138,6 @@ VERBS = (
         danger=DANGER_DATA_LOSS,
         help="Erase the disks of crashed nodes: log, term and vote.",
         example="wipe n3",
+        labs=EVERY_LAB,
     ),
 )

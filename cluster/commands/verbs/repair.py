@@ -17,6 +17,7 @@ from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_DATA_LOSS,
     DANGER_NONE,
+    EVERY_LAB,
     Verb,
 )
 from cluster.commands.words import invalid_word
@@ -88,6 +89,7 @@ VERBS = (
         danger=DANGER_NONE,
         help="End the faults with these IDs, all faults on T, or all faults.",
         example="heal",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="undo",
@@ -97,6 +99,7 @@ VERBS = (
         danger=DANGER_NONE,
         help="Revert your most recent fault or tuning change.",
         example="undo",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="reset",

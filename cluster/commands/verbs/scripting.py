@@ -14,6 +14,7 @@ from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import (
     ANY_TARGET,
     DANGER_NONE,
+    EVERY_LAB,
     Verb,
 )
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
@@ -183,6 +184,7 @@ VERBS = (
         undo="stop repeating",
         help="Run a command now and repeat it at this interval; 'heal' stops it.",
         example="every 5s pause any 1s",
+        labs=EVERY_LAB,
     ),
     Verb(
         verb="expect",
@@ -194,5 +196,6 @@ VERBS = (
         example="expect leader within 2s",
         words=("no", *CLUSTER_CONDITIONS, ANY_TARGET, "not", *NODE_STATES, "within", "for"),
         help="Fail the run unless the condition becomes true ('within') or stays true ('for').",
+        labs=EVERY_LAB,
     ),
 )

@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import Dialect
+from cluster.commands.dialect import Dialect, LabKind
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster, resolve
@@ -284,7 +284,7 @@ def _decode_json(text: str, column: int) -> object:
 
 def _declare_verb(verb: str, usage: str, help: str, example: str, **options: object) -> Verb:
     declared = Verb(verb=verb, usage=usage, help=help, example=example, group="messages", danger=DANGER_NONE)
-    return replace(declared, **options)
+    return replace(declared, **{"labs": (LabKind.MESSAGE_NODES,), **options})
 
 
 # Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
@@ -352,6 +352,7 @@ USER_NODE_VERBS = (
         "finish",
         read=lambda line: line.end_with(Finish()),
         group="lab",
+        labs=(LabKind.MESSAGE_NODES, LabKind.SERVERS),
     ),
 )
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.verbs import VERBS
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, line_with, lines
-from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
@@ -59,7 +59,12 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
 
 @pytest.mark.parametrize(
     ("screen", "table"),
-    [("gossip", CELL_GLYPHS), ("faults", FAULT_GLYPHS), ("live", NODE_GLYPHS), ("raft", NODE_GLYPHS)],
+    [
+        ("gossip", CELL_GLYPHS),
+        ("faults", {verb.verb: verb.fault for verb in VERBS if verb.fault}),
+        ("live", NODE_GLYPHS),
+        ("raft", NODE_GLYPHS),
+    ],
 )
 def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str, tuple[str, str, str]]) -> None:
     for ascii in (False, True):

@@ -4,7 +4,6 @@ import pytest
 
 from cluster.commands import BY_STORED_NAME, parse
 from tests.tui.builders import MODES, SCREENS, keys_in_scope
-from tui.modes.lab.fault_menus import MENUS
 from tui.shell.action import Action
 from tui.state import UiState
 
@@ -18,11 +17,6 @@ FILLING = {"T": "n1,n2", "sides": "n1 | rest", "seconds": 3, "workload": "on"}
 @pytest.mark.parametrize("action", [a for a in MODES.actions if a.command], ids=lambda a: a.name)
 def test_every_action_template_parses(action: Action) -> None:
     parse(action.command.format_map(FILLING))
-
-
-@pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.text)
-def test_every_menu_choice_parses(choice: object) -> None:
-    parse(choice.text.format_map(FILLING))  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("ui", [ARMED, OBSERVER], ids=["operator", "observer"])

@@ -28,7 +28,7 @@ from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
-from tui.modes.lab.fault_menus import MENUS, find_choice
+from tui.modes.lab.fault_menus import MENUS, menu_choices
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
@@ -162,7 +162,7 @@ class LabController(Controller):
             case "pause":
                 self._pause_prompt.open(target_list)
             case menu if menu in MENUS:
-                choices = tuple((choice.key, choice.label) for choice in MENUS[menu])
+                choices = tuple((key, each.label) for key, each in menu_choices(menu, self._dialect.lab_kind).items())
                 label = f"{menu} {target_list.replace(',', ' ')}:"
                 self._store.dispatch(
                     r.PromptOpened(Prompt(menu, label, target_list, hints(MENU_HINT), choices=choices))
@@ -407,7 +407,7 @@ class LabController(Controller):
             self._command_line.open(prompt.value)
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
-        choice = find_choice(prompt.kind, key)
+        choice = menu_choices(prompt.kind, self._dialect.lab_kind).get(key)
         if choice is not None:
             self._command_line.open(choice.text.format(T=prompt.value))
         elif (prompt.kind, key) == ("disk", "k"):  # vi users press k to move up

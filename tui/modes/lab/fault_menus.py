@@ -1,42 +1,14 @@
-"""The menus behind the lab keys that offer several faults, such as the five ways to degrade a link.
-
-Choosing an entry puts its command on the command line for editing. In a command template, {T} stands for the target
-nodes.
-"""
+"""The menus behind the lab keys that offer several faults, such as the ways to degrade a link."""
 
 from __future__ import annotations
 
-import msgspec
+from cluster.commands.dialect import LabKind
+from cluster.commands.verb import Choice
+from cluster.commands.verbs import FAULT_DISPLAYS, faults_of
+
+MENUS = tuple(dict.fromkeys(choice.menu for fault in FAULT_DISPLAYS.values() for choice in fault.choices))
 
 
-class Choice(msgspec.Struct, frozen=True):
-    """A menu entry: its key, its label, and the command template that it puts on the command line."""
-
-    key: str
-    label: str
-    text: str
-
-
-MENUS: dict[str, tuple[Choice, ...]] = {
-    "degrade": (
-        Choice("d", "latency", "latency {T} 80ms ±20ms"),
-        Choice("l", "loss", "loss {T} 20%"),
-        Choice("u", "duplicate", "dup {T} 10%"),
-        Choice("o", "reorder", "reorder {T} 20%"),
-        Choice("t", "throttle", "throttle {T} 64kB/s"),
-    ),
-    "clock": (
-        Choice("s", "skew", "skew {T} +500ms"),
-        Choice("d", "drift", "drift {T} 1.05"),
-    ),
-    "disk": (
-        Choice("s", "slow", "disk {T} slow 200ms"),
-        Choice("h", "hang", "disk {T} hang"),
-        Choice("f", "fail", "disk {T} fail"),
-    ),
-}
-
-
-def find_choice(menu: str, key: str) -> Choice | None:
-    """Return the entry of a fault menu that has this key, if any."""
-    return next((choice for choice in MENUS[menu] if choice.key == key), None)
+def menu_choices(menu: str, lab: LabKind) -> dict[str, Choice]:
+    """Return the entries of a menu that this kind of lab supports, by key."""
+    return {choice.key: choice for fault in faults_of(lab) for choice in fault.choices if choice.menu == menu}

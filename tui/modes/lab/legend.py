@@ -2,13 +2,24 @@
 
 from __future__ import annotations
 
-from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
+from cluster.commands.dialect import LabKind
+from cluster.commands.verbs import faults_of
 from tui.modes.lab.panes.gossip import lag, lag_table
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol, symbols_from_table
 from tui.widgets.log_cells import COMMIT_MARK
+
+
+def fault_symbols(lab: LabKind) -> list[Symbol]:
+    """Return the legend entries of the faults that this kind of lab supports."""
+    symbols: dict[str, Symbol] = {}
+    for fault in faults_of(lab):
+        meaning = f"{symbols[fault.glyph].meaning} or {fault.meaning}" if fault.glyph in symbols else fault.meaning
+        symbols[fault.glyph] = Symbol(fault.glyph, fault.style, meaning, fault.ascii_glyph)
+    return [*symbols.values(), Symbol("#2", "key", "fault number, as in :heal 2")]
+
 
 _RUMOUR_MEANINGS = {
     "origin": "origin of the rumor",
@@ -18,18 +29,6 @@ _RUMOUR_MEANINGS = {
     "cut": "partitioned from the origin",
     "paused": "paused",
     "dead": "down",
-}
-FAULT_MEANINGS = {
-    "cut": "partition or isolation",
-    "pause": "pause",
-    "crash": "crash",
-    "slow": "latency",
-    "loss": "packet loss",
-    "dup": "duplication",
-    "reorder": "reordering",
-    "throttle": "bandwidth limit",
-    "skew": "clock skew or drift",
-    "disk": "disk fault",
 }
 _LAG_MEANINGS = {
     lag_table.OLD_KEYS: "observer has outdated data",
@@ -120,10 +119,7 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
     },
     "faults": {
-        "Faults": [
-            *symbols_from_table(FAULT_GLYPHS, FAULT_MEANINGS),
-            Symbol("#2", "key", "fault number, as in :heal 2"),
-        ],
+        "Faults": fault_symbols(LabKind.BUILT_IN),
         _NODES_HEADING: _NODE_SYMBOLS,
         "Cluster": _CLUSTER_SYMBOLS,
     },

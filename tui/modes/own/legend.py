@@ -2,22 +2,12 @@
 
 from __future__ import annotations
 
+from cluster.commands.dialect import LabKind
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
-from tui.modes.lab.legend import FAULT_MEANINGS, REPLAY_SYMBOLS
-from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
+from tui.modes.lab.legend import REPLAY_SYMBOLS, fault_symbols
 from tui.state import UiState
-from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
-
-
-def fault_legend(unsupported: tuple[str, ...] = ()) -> Legend:
-    """Return the legend of the Faults screen.
-
-    It omits the fault kinds in `unsupported`, and those that apply only to faultline's built-in nodes.
-    """
-    meanings = {kind: text for kind, text in FAULT_MEANINGS.items() if kind not in ("skew", "disk", *unsupported)}
-    return {"Faults": [*symbols_from_table(FAULT_GLYPHS, meanings), Symbol("#2", "key", "fault number, as in :heal 2")]}
-
+from tui.widgets.legend import Legend, Symbol, node_symbol
 
 _NODE_SYMBOLS = [
     node_symbol("leader", "leader, inferred from its messages (see --leader)"),
@@ -48,7 +38,7 @@ _LAB_LEGENDS: dict[str, Legend] = {
             Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
         ],
     },
-    "faults": fault_legend(),
+    "faults": {"Faults": fault_symbols(LabKind.MESSAGE_NODES)},
 }
 TIMELINE_LEGEND: Legend = {
     "Messages": [

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.commands.tuning import Tuning
+from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
@@ -64,18 +65,6 @@ VIOLATION_HEADLINES = {
     "linearizable": "The client history is not linearizable",
     "acked": "Data loss",
     "expectations": "Expectation failed",
-}
-
-# The expected effect of a fault that degrades the cluster, such as added latency, by fault kind.
-EFFECT_OF_FAULT = {
-    "slow": "writes wait for a majority to respond; the leader is stable while latency is below the election timeout",
-    "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
-    "dup": "receivers must detect duplicates and apply each message only once",
-    "reorder": "receivers must ignore stale messages that arrive late",
-    "throttle": "messages queue on the throttled link, so the follower on that link lags",
-    "skew": "Raft and φ use elapsed time, so they ignore a clock offset but not a forward jump",
-    "drift": "the node's timeouts fire earlier or later than those of its peers",
-    "disk": "the node must persist writes before acknowledging them, so it responds late or not at all",
 }
 
 TUNING_SHOWN_FOR_US = 5_000_000
@@ -399,7 +388,8 @@ def _narrate_active_fault(view: ClusterView) -> Sentence | None:
 
 
 def _describe_newest_fault_effect(view: ClusterView) -> str:
-    effect = EFFECT_OF_FAULT.get(view.faults[max(view.faults)].fault.kind, "the fault stays active until healed")
+    display = FAULT_DISPLAYS.get(view.faults[max(view.faults)].fault.kind)
+    effect = display.narration if display and display.narration else "the fault stays active until healed"
     more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
     return f"{effect[:1].upper()}{effect[1:]}.{more}"
 

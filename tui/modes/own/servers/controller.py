@@ -20,7 +20,6 @@ from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.own.controller import UserNodeController
 from tui.modes.own.panes import checker
-from tui.modes.own.servers.keys import DEGRADE_MENU
 from tui.modes.own.servers.names import with_server_names
 from tui.modes.own.servers.panes import links
 from tui.shell.action import Action
@@ -72,10 +71,6 @@ class ServersController(UserNodeController):
             return resolve(("minority",), roster)
         return (roster.leader or self._state.selected_node,)
 
-    def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
-        if any(choice.key == key for choice in DEGRADE_MENU):
-            super()._handle_menu_key(prompt, key, character)
-
     def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
         groups = filtered_groups(with_server_names(self._store.view), ui)
@@ -97,16 +92,11 @@ class ServersController(UserNodeController):
         return super().reconcile(before, ui)
 
     def _adapt_prompt_to_servers(self, prompt: Prompt) -> Prompt:
-        """Replace node IDs with server names in a prompt, and remove the faults that servers do not support.
-
-        Text that the user has typed is not changed.
-        """
+        """Replace node IDs with server names in a prompt, except in text that the user has typed."""
         view = self._store.view
         prompt = replace(
             prompt, preview=tuple(line._replace(text=name_servers(view, line.text)) for line in prompt.preview)
         )
-        if prompt.kind == "degrade":
-            prompt = replace(prompt, choices=tuple((choice.key, choice.label) for choice in DEGRADE_MENU))
         if prompt.is_line:
             return prompt
         return replace(prompt, label=name_servers(view, prompt.label), value=name_servers(view, prompt.value))

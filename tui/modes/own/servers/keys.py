@@ -1,4 +1,4 @@
-"""The keys, fault menu and footer for a lab of real servers, such as etcd.
+"""The keys and footer for a lab of real servers, such as etcd.
 
 This lab reuses the keys of a lab of user-supplied nodes (`tui.modes.own.keys`), with some help texts replaced. Servers
 communicate over TCP, so the fault menu is shorter, and there is one additional action: `reject`, a partition that
@@ -7,15 +7,11 @@ resets connections.
 
 from __future__ import annotations
 
-from tui.modes.lab.fault_menus import MENUS
 from tui.modes.own import keys as own_keys
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
-
-# The menu omits packet loss, duplication and reordering, because TCP would hide them from a server.
-DEGRADE_MENU = tuple(choice for choice in MENUS["degrade"] if choice.label in ("latency", "throttle"))
 
 # Help texts that replace those for user-supplied nodes, by action name.
 _DESCRIPTIONS = {

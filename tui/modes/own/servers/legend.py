@@ -5,6 +5,8 @@ A *role probe* is the periodic request that asks a server whether it is the lead
 
 from __future__ import annotations
 
+from cluster.commands.dialect import LabKind
+from tui.modes.lab.legend import fault_symbols
 from tui.modes.own import legend as own_legend
 from tui.modes.own.servers.view import UNRESPONSIVE_GLYPH
 from tui.state import UiState
@@ -29,16 +31,12 @@ _LIVE_LEGEND: Legend = {
         Symbol("~", "warn", "delayed or throttled"),
     ],
 }
-_FAULT_SYMBOLS = [
-    Symbol("!", "warn", "reject: a partition that resets connections"),
-    *own_legend.fault_legend(("loss", "dup", "reorder"))["Faults"],
-]
 
 
 def legend(ui: UiState) -> Legend:
     """Return the legend of the Live or Faults screen."""
     if ui.screen == "faults":
-        return {**own_legend.legend(ui), "Faults": _FAULT_SYMBOLS}
+        return {**own_legend.legend(ui), "Faults": fault_symbols(LabKind.SERVERS)}
     return {
         **_LIVE_LEGEND,
         **{title: each for title, each in own_legend.legend(ui).items() if title not in ("Nodes", "Links")},

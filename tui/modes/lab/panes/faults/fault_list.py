@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from cluster.commands import display_command
+from cluster.commands.verb import FaultDisplay
+from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.log_lines import display_end_reason
@@ -12,22 +14,7 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, draw_bar, duration, fit, format_clock, window_around, wrap_to_rows
 
-# kind -> (shape, ASCII shape, style)
-FAULT_GLYPHS = {
-    "cut": ("╳", "/", "warn"),
-    "isolate": ("╳", "/", "warn"),
-    "reject": ("╳", "/", "warn"),
-    "pause": ("‖", "=", "paused"),
-    "crash": ("✖", "x", "dead"),
-    "slow": ("»", ">", "warn"),
-    "loss": ("∴", ":", "warn"),
-    "dup": ("∷", ":", "warn"),
-    "reorder": ("↕", "%", "warn"),
-    "throttle": ("▾", "v", "warn"),
-    "skew": ("◷", "c", "warn"),
-    "drift": ("◷", "c", "warn"),
-    "disk": ("▤", "d", "warn"),
-}
+_OTHER_FAULT = FaultDisplay("!", "!", "")  # such as `every` and `wipe`
 PROGRESS_BAR_WIDTH = 12
 DETAIL_ROWS_MAX = 3
 PAST_OUTCOME_WIDTH_MIN = 36  # minimum width of the column that says how and when a past fault ended
@@ -75,12 +62,12 @@ def _render_heading(view: ClusterView) -> Row:
 
 
 def _render_active_fault(view: ClusterView, ui: UiState, fault: FaultBegan, is_selected: bool, width: int) -> Row:
-    shape, plain, style = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
+    display = FAULT_DISPLAYS.get(fault.kind, _OTHER_FAULT)
     right: list[Span] = []
     left = fault_remaining_us(view, fault)
     if fault.until_us and width >= 100:
         total_us = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
-        right.append((draw_bar(left / total_us, PROGRESS_BAR_WIDTH, ascii=ui.ascii) + " ", style))
+        right.append((draw_bar(left / total_us, PROGRESS_BAR_WIDTH, ascii=ui.ascii) + " ", display.style))
     elif width >= 100:
         right.append((" " * (PROGRESS_BAR_WIDTH + 1), ""))
     right.append(
@@ -91,7 +78,7 @@ def _render_active_fault(view: ClusterView, ui: UiState, fault: FaultBegan, is_s
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor"),
         (f"#{fault.id:<4}", "key"),
-        ((plain if ui.ascii else shape) + " ", style),
+        ((display.ascii_glyph if ui.ascii else display.glyph) + " ", display.style),
     ]
     available = max(8, width - 8 - sum(len(text) for text, _ in right))
     text = _truncate_command(fault, available)
@@ -136,7 +123,7 @@ def _render_past_faults(view: ClusterView, ui: UiState, max_rows: int, width: in
 
 def _render_past_fault(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Row:
     fault = past.fault
-    shape, plain, _ = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
+    display = FAULT_DISPLAYS.get(fault.kind, _OTHER_FAULT)
     zero_us = view.lab.at_us if view.lab is not None else 0
     ended = f"{display_end_reason(past.reason)} at {format_clock(past.ended_us, zero_us)}"
     tail = f"{ended} after {duration(past.ended_us - fault.at_us)}"
@@ -144,5 +131,5 @@ def _render_past_fault(view: ClusterView, ui: UiState, past: PastFault, width: i
     # Truncate the command rather than the outcome: the fault id leads to the full command.
     available = max(8, width - 8 - max(PAST_OUTCOME_WIDTH_MIN, len(tail + residue)))
     text = _truncate_command(fault, available)
-    glyph = plain if ui.ascii else shape
+    glyph = display.ascii_glyph if ui.ascii else display.glyph
     return ((f" #{fault.id:<4}{glyph} {text.ljust(available)}{tail}", "dim"), (residue, "warn"))

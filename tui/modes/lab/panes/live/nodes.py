@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
@@ -43,14 +44,7 @@ ROLE_NAMES_NODES_MAX = 16
 # Abbreviations of the roles that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Labels for the fault column, by fault kind. Other kinds are shown by name.
-FAULT_LABELS = {
-    "pause": "‖ pause",
-    "crash": "✖ crash",
-    "isolate": "╳ isolated",
-    "cut": "╳ partition",
-    "slow": "~ latency",
-    "loss": "~ loss",
-}
+FAULT_LABELS = {kind: display.label for kind, display in FAULT_DISPLAYS.items() if display.label}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
