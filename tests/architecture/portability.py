@@ -12,7 +12,7 @@ from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_M
 
 PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # These files only report whether the system is supported.
-MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/doctor.py")
+MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/setup/doctor.py")
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)
 _SYSTEM_FLAGS = ("IS_LINUX", "IS_MACOS", "IS_WINDOWS")

@@ -17,8 +17,8 @@ from cluster.core.errors import InvariantViolation
 from cluster.node import process
 from cluster.session.live import LiveSession
 from cluster.telemetry.specs import LabSpec
-from tui.cli import headless
 from tui.cli import run as command_line
+from tui.cli.lab import headless
 from tui.cli.script_player import Steps, run_script
 
 _open = LiveSession.open

@@ -1,4 +1,4 @@
-"""Scripts with known outcomes in a live lab. `tests/tui/cli/test_sim_scripts.py` runs them in the simulator."""
+"""Scripts with known outcomes in a live lab. `tests/tui/cli/debug/test_sim_scripts.py` runs them in the simulator."""
 
 from __future__ import annotations
 

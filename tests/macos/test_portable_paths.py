@@ -21,7 +21,7 @@ TESTS = (
     "tests/scenarios/convergence/test_gossip_storm_datagrams.py",
     "tests/scenarios/drill/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
-    "tests/tui/cli/test_drill_join.py",
+    "tests/tui/cli/drill/test_drill_join.py",
     "tests/tui/cli/test_input_lines.py",
     "tests/tui/shell/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
 )

@@ -18,7 +18,7 @@ from cluster.telemetry.exported_names import exported_name
 from scenarios.drill.saved_drill import SavedDrill
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run
-from tui.cli.drill_report import build_drill_json
+from tui.cli.drill.report import build_drill_json
 
 EXPECTED = json.loads(Path(__file__).with_name("exported_names.json").read_text())
 RECORDINGS = (FIRST / "recording-1.flt", SECOND / "recording-1.flt", SECOND / "recording-1-messages.flt")

@@ -12,7 +12,7 @@ from scenarios.drill import effects
 from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, SECOND, THIRD, copied, unpacked
 from tui.cli import run
-from tui.cli.replay import open_playback
+from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"

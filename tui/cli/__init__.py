@@ -1,4 +1,4 @@
-"""The command-line entry point. Each command is a module of this package and is imported on first use.
+"""The command-line entry point. Each command is a module of a subpackage and is imported on first use.
 
 Invariants:
 - Standard output carries only the requested result (with `--json`, exactly one document). Everything else goes to
@@ -95,11 +95,22 @@ HELP_SECTIONS = {
     },
 }
 
+# Subpackage -> its commands. Each command is a module with the command's name.
+_PACKAGES = {
+    "lab": ("live", "attach", "recover", "replay", "export"),
+    "own": ("own", "examples"),
+    "incident": ("incidents", "show", "run", "pair", "demo", "matrix", "meta", "verify", "new", "validate"),
+    "drill": ("drill", "drills"),
+    "debug": ("sim", "debug", "check"),
+    "setup": ("doctor", "config", "completion", "compile", "bench", "screenshots"),
+}
+COMMAND_MODULES = {name: f"tui.cli.{package}.{name}" for package, names in _PACKAGES.items() for name in names}
+
 _EXPECTED_ERRORS = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, click.Abort)
 
 
 class LazyCommandGroup(click.Group):
-    """A group that imports the module `tui.cli.<command>` on demand, so that `--help` does not import Textual."""
+    """A group that imports a command's module on demand, so that `--help` does not import Textual."""
 
     context_class = HelpContext
     HELP: ClassVar[dict[str, str]] = {
@@ -112,7 +123,7 @@ class LazyCommandGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in self.HELP:
             return None
-        command = importlib.import_module(f"tui.cli.{cmd_name}").command
+        command = importlib.import_module(COMMAND_MODULES[cmd_name]).command
         assert isinstance(command, click.Command)
         command.epilog = with_launcher_name(command.epilog or "")
         command.context_class = HelpContext

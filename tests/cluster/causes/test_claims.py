@@ -21,7 +21,7 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.sim.setup import Setup
 from tests.cluster.causes.random_questions import Tally, check_run
 from tests.cluster.causes.verifiers import VERIFIERS, FalseClaim, verify
-from tui.cli.repro_files import load_repro
+from tui.cli.debug.repro_files import load_repro
 
 
 def claim_types(base):

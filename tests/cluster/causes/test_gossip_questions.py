@@ -25,7 +25,7 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.events import LabOpened
 from cluster.telemetry.turn_reports import capture_turn, decode_turn_reports, encode_turn_reports
 from tests.cluster.causes import live_reports
-from tui.cli.repro_files import load_repro
+from tui.cli.debug.repro_files import load_repro
 
 PAUSE, ISOLATION = 1, 2  # fault ids
 SETUP = Setup(

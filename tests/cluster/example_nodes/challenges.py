@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 from typing import NamedTuple
 
-from tui.cli.examples import copy_examples
+from tui.cli.own.examples import copy_examples
 
 SOLUTIONS = Path(__file__).parent / "solutions"
 

@@ -20,7 +20,7 @@ from cluster.sweep.report import build_report
 from cluster.sweep.seeds import sweep
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
-from tui.cli.replay import open_playback
+from tui.cli.lab.replay import open_playback
 
 FAILING = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
 SMALL = Setup(seed=0, steps=800)

@@ -21,7 +21,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.turns import FIELDS
 from cluster.telemetry.view import EMPTY
 from tui.cli import run as faultline
-from tui.cli.replay import open_playback
+from tui.cli.lab.replay import open_playback
 
 MONITOR = "leaders are heard"
 FAILING = Setup(

@@ -10,7 +10,7 @@ from cluster.telemetry.report import Reporter
 from cluster.telemetry.tuning_report import PERIODS_REPORTED_MAX
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, opened_with_tuning, process, tuned, up
-from tui.cli.summary import format_report
+from tui.cli.lab.summary import format_report
 
 
 def suspects(observer, subject, at_ms):

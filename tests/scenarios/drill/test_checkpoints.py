@@ -26,7 +26,8 @@ from scenarios.drill.resumable import DAY_S, RESUMABLE_S, ClaimedCheckpoint, dri
 from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
-from tui.cli import drill_join, run
+from tui.cli import run
+from tui.cli.drill import join as drill_join
 from tui.cli.user_paths import drills_home
 
 CARD = load_incident("stale-lock-holder").spec

@@ -17,7 +17,7 @@ from scenarios.drill.scoring import score_drill
 from scenarios.drill.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
-from tui.cli.drill_report import format_drill_report
+from tui.cli.drill.report import format_drill_report
 
 CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)

@@ -25,8 +25,8 @@ from scenarios.drill.text_prompt import TextPrompt
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
 from tests.scenarios.drill.test_postmortem import rows, sections
 from tests.scenarios.drill.test_team import ANN, BOB, IDA, OTTO, PLAN, SPEC, create_team_session
-from tui.cli.drill_report import build_drill_json, format_drill_report
-from tui.cli.drills import command
+from tui.cli.drill.drills import command
+from tui.cli.drill.report import build_drill_json, format_drill_report
 
 SOLO = build_drill("..✖✖✓✓", *GOOD_RESPONSE, (71, Verb.NOTE, "w1 was paused"))
 

@@ -20,7 +20,7 @@ from scenarios.packs.code import import_pack_module
 from tests.scenarios.drill.test_history import drill
 from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template
 from tui.cli import run
-from tui.cli.incident_options import complete_incident
+from tui.cli.incident.options import complete_incident
 from tui.cli.user_paths import drills_home
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
@@ -181,7 +181,7 @@ def test_checkpoint_resumes_only_if_its_pack_is_named(tmp_path, monkeypatch):
     log = drill(0).log
     log = replace(log, plan=replace(log.plan, slug="shop"))
     checkpoint = ClaimedCheckpoint(tmp_path / "checkpoint", log, ResumeState(1.0, {}), False)
-    monkeypatch.setattr("tui.cli.drill_join.find_drill_for_trainee", lambda seed, interactive: checkpoint)
+    monkeypatch.setattr("tui.cli.drill.join.find_drill_for_trainee", lambda seed, interactive: checkpoint)
     assert run(["drill", "--join"]) == 2
     assert not marker.exists()
     assert run(["drill", "./shop", "--join"]) == 2  # the planted exception stops the drill

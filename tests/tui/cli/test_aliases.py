@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from cluster.sweep.options import parse_fault_kinds
-from tui.cli import HELP_SECTIONS, run
+from tui.cli import COMMAND_MODULES, HELP_SECTIONS, run
 
 
 def parse(command: str, *arguments: str) -> dict[str, Any]:
-    return dict(importlib.import_module(f"tui.cli.{command}").command.make_context(command, list(arguments)).params)
+    return dict(importlib.import_module(COMMAND_MODULES[command]).command.make_context(command, list(arguments)).params)
 
 
 @pytest.mark.parametrize(

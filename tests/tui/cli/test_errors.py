@@ -14,7 +14,7 @@ import click
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from tui.cli import LazyCommandGroup, run
+from tui.cli import COMMAND_MODULES, LazyCommandGroup, run
 from tui.cli.exits import ENVIRONMENT, INTERRUPTED, TRACEBACK_VARIABLE, USAGE, print_error
 
 
@@ -25,7 +25,7 @@ def raises(monkeypatch: pytest.MonkeyPatch, failure: Callable[[], BaseException]
     def command() -> None:
         raise failure()
 
-    monkeypatch.setattr("tui.cli.doctor.command", command)
+    monkeypatch.setattr("tui.cli.setup.doctor.command", command)
 
 
 def in_tasks(*failures: BaseException) -> BaseException:
@@ -82,7 +82,7 @@ def test_unexpected_exception_exits_4_with_one_line(monkeypatch, capsys, name, k
         raise kind("first\nsecond \x1b[31m" + "x" * 1_000)
 
     monkeypatch.delenv(TRACEBACK_VARIABLE, raising=False)
-    monkeypatch.setattr(importlib.import_module(f"tui.cli.{name}"), "command", command)
+    monkeypatch.setattr(importlib.import_module(COMMAND_MODULES[name]), "command", command)
     assert run([name]) == ENVIRONMENT
     (line,) = capsys.readouterr().err.splitlines()
     assert kind.__name__ in line

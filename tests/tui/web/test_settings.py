@@ -134,7 +134,8 @@ def test_missing_extra_prints_the_install_command(
 @pytest.mark.exhaustive
 def test_commands_import_no_web_module_unless_shared() -> None:
     program = (
-        "import sys, tui.app; from tui.cli import dashboard, debug, demo, lab_dashboard, live, own, replay; "
+        "import sys, tui.app; import tui.cli.debug.debug, tui.cli.incident.demo, tui.cli.own.own; "
+        "from tui.cli.lab import dashboard, live, replay; "
         "print([name for name in sys.modules if name.startswith(('aiohttp', 'tui.web'))])"
     )
     assert subprocess.check_output([sys.executable, "-c", program], cwd=CHECKOUT, text=True) == "[]\n"

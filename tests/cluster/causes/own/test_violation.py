@@ -23,7 +23,7 @@ from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minor
 from tests.cluster.causes.own.verifier import RawRun
 from tests.cluster.external.maelstrom.harness import Harness, reply
 from tests.cluster.external.router.tiny_node import Node
-from tui.cli.export import _event_to_dict
+from tui.cli.lab.export import _event_to_dict
 
 
 def explain(run, line="why violation"):

@@ -36,7 +36,7 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
-from tui.cli.lab_dashboard import _collect_trace
+from tui.cli.lab.dashboard import _collect_trace
 from tui.modes.debugger import lab_timeline, polling_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import DebuggerScreen

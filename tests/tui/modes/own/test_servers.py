@@ -19,7 +19,7 @@ from tests.tui.modes.own.test_app import User
 from tests.tui.row_text import joined_text, line_with, lines
 from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
-from tui.cli.announcer import Announcer
+from tui.cli.lab.announcer import Announcer
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.faults import journal
 from tui.modes.own.mode import UserNodeTimelineMode

@@ -9,7 +9,7 @@ import click
 import pytest
 
 from tui.cli import run
-from tui.cli.bench import list_benchmarks
+from tui.cli.setup.bench import list_benchmarks
 from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL
 from tui.tools.bench.pilot import StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.report import Report

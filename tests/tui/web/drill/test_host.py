@@ -17,9 +17,9 @@ from tests.tui.metrics import scraping
 from tests.tui.web.client import connect
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, SPEC, SteppedDrill
-from tui.cli import drill_share
-from tui.cli.drill import command
-from tui.cli.drill_share import HostPrompt, build_team
+from tui.cli.drill import share as drill_share
+from tui.cli.drill.drill import command
+from tui.cli.drill.share import HostPrompt, build_team
 from tui.cli.exits import INTERRUPTED, UNKNOWN
 from tui.web.drill.view import OBSERVER
 from tui.web.messages import CloseCode

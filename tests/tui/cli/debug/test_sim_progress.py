@@ -1,0 +1,26 @@
+"""A long sweep suggests `faultline compile` once."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.runtime import native
+from cluster.sweep.totals import SweepTotals
+from tui.cli.debug import sim
+
+
+@pytest.mark.parametrize(
+    ("state", "seeds", "told"),
+    [(native.NONE, 100_000, 1), (native.NONE, 150, 0), (native.USED, 100_000, 0), (native.OFF, 100_000, 0)],
+)
+def test_long_sweep_suggests_compiling(
+    state: str, seeds: int, told: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(native, "STATE", state)
+    progress = sim._Progress(seeds)
+    totals = SweepTotals()
+    totals.seed_count, totals.wall_s = 100, 10.0
+    for _ in range(3):
+        progress._shown_s = float("-inf")
+        progress.show(totals)
+    assert capsys.readouterr().err.count("faultline compile") == told

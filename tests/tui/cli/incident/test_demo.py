@@ -1,0 +1,147 @@
+"""`faultline demo`: the playlist, rehearsals and option errors."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import ClassVar
+
+import pytest
+
+from scenarios.catalog import load_incident
+from scenarios.records import RunParams
+from scenarios.records.outcome import Outcome, ViolationSummary
+from scenarios.watch.description import describe_run
+from scenarios.watch.messages import START_WORKLOAD, RecordLines, RunFinished, RunUpdate
+from scenarios.watch.request import RunRequest
+from tui.cli import run
+from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION
+from tui.cli.incident.demo import PLAYLIST, build_playlist
+from tui.cli.incident.rehearsal import RehearsalResult, format_rehearsal
+
+
+def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["demo", "--list", "--only", "2,election storm", "--minutes", "9", "--runs", str(tmp_path)]) == GOOD
+    *lines, hint = capsys.readouterr().out.splitlines()
+    assert hint.startswith("Incidents not recorded: 2 of 2. Use --rehearse")
+    assert [line.split()[:2] for line in lines[::2]] == [["0:00", "stale-lock-holder"], ["4:30", "election-storm"]]
+    assert all(line.endswith("not run yet") for line in lines[::2])
+    demo = load_incident("stale-lock-holder").spec.demo
+    assert demo is not None
+    assert lines[1].strip() == demo.summary
+
+
+@pytest.mark.parametrize("minutes", [1, 4, 20, 23, 24, 39, 40, 500])
+def test_playlist_fits_the_time_limit(minutes: int) -> None:
+    stops, each_s = build_playlist((), minutes)
+    assert len(stops) == min(max(1, minutes // 4), len(PLAYLIST))
+    assert len(stops) * each_s <= minutes * 60
+    assert [slug for slug in PLAYLIST if slug in stops] == [*stops]
+
+
+def test_start_position_beyond_the_playlist_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["demo", "--at", "3", "--only", "2,4"]) == USAGE
+    assert "--at 3 is out of range: the playlist ends at position 2" in capsys.readouterr().err
+
+
+def test_unknown_incident_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["demo", "--list", "--only", "stale-lock-holdre"]) == USAGE
+    assert "stale-lock-holder" in capsys.readouterr().err
+    assert run(["demo", "--list", "--only", ","]) == USAGE
+    assert "--only: expected" in capsys.readouterr().err
+
+
+def test_demo_requires_a_terminal(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+    assert run(["demo", "--runs", str(tmp_path)]) == ENVIRONMENT
+    assert "needs a terminal" in capsys.readouterr().err
+
+
+class Acted:
+    """A fake run client that is ready at once, waits for its cue, and ends with the verdict in `ends`."""
+
+    ends: ClassVar[dict[str, str]] = {}
+
+    def __init__(self, request: RunRequest) -> None:
+        self._request = request
+        self._told_to_go = asyncio.Event()
+
+    @classmethod
+    async def open(cls, request: RunRequest) -> Acted:
+        return cls(request)
+
+    def submit(self, text: str) -> int:
+        assert text == START_WORKLOAD
+        self._told_to_go.set()
+        return 1
+
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+        slug, variant = self._request.slug, self._request.options.variant
+        card = load_incident(slug).spec
+        yield (
+            describe_run(card, RunParams(slug, variant, card.variant_settings(variant), 1, 1.0), Path("now"), []),
+            _phase("waiting"),
+        )
+        await self._told_to_go.wait()
+        verdict = self.ends.get(slug, "PASS" if variant == "canonical" else "FAIL")
+        violations = ViolationSummary(card.verdict.min_violations if verdict == "FAIL" else 0, {}, ())
+        yield (
+            _phase("running"),
+            RunFinished(
+                Outcome(slug, variant, card.variant_settings(variant), 1, 1.0, verdict, violations, {}, {}, 1.0, "")
+            ),
+        )
+
+    async def close(self) -> None:
+        """Do nothing: there is no process to stop."""
+
+
+def _phase(phase: str) -> RecordLines:
+    return RecordLines("phases.jsonl", 1, ({"mono_ns": 1, "phase": phase},))
+
+
+def test_rehearsal_reports_readiness_and_fallbacks(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
+    command = ["demo", "--rehearse", "--only", "2,4", "--runs", str(tmp_path)]
+    assert run(command) == GOOD
+    said = capsys.readouterr().out
+    assert said.count("  ready") == 2
+    assert "NOT READY" not in said
+
+    monkeypatch.setattr(Acted, "ends", {"stale-lock-holder": "VACUOUS"})
+    assert run(command) == VIOLATION
+    lines = capsys.readouterr().out.splitlines()
+    assert lines[0].startswith("stale-lock-holder          broken VACUOUS, fixed VACUOUS")
+    assert lines[0].endswith("NOT READY")
+    assert "no recording" in lines[1]
+    assert lines[-1] == "to skip the failed incidents: faultline demo --only election-storm"
+
+    kept = tmp_path / "20261222-091203.123-stale-lock-holder-broken"
+    monkeypatch.setattr("tui.cli.incident.rehearsal.last_good_pair", lambda _runs, _slug: (kept, kept))
+    assert run(command) == VIOLATION
+    assert "recorded 22 Dec 09:12" in capsys.readouterr().out
+
+
+def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
+    verdicts = {"broken": "FAIL 10", "canonical": "PASS"}
+    assert "\n" not in format_rehearsal(
+        RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=7.0, between_runs_s=9.0), Path()
+    )
+    said = format_rehearsal(
+        RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=12.0, between_runs_s=15.0), Path()
+    )
+    assert "startup takes 12 s" in said
+    assert "15 s wait" in said
+
+
+def test_recorded_demo_requires_saved_pairs(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
+    said = capsys.readouterr().err
+    assert "no recorded runs of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
+    monkeypatch.setattr("scenarios.verdict.verdicts.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
+    # With the pairs present, only the terminal is missing.
+    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT

@@ -1,0 +1,58 @@
+"""`faultline examples`: listing and copying."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+
+import pytest
+
+from tui.cli import run
+from tui.cli.own import own
+from tui.cli.own.examples import EXAMPLES, EXAMPLES_DIR
+
+NAMES = [example.name for example in EXAMPLES]
+
+
+@pytest.fixture(autouse=True)
+def _empty_directory(tmp_path, monkeypatch):
+    (tmp_path / "cwd").mkdir()
+    monkeypatch.chdir(tmp_path / "cwd")
+
+
+def run_examples(capsys, *arguments):
+    assert run(["examples", "--json", *arguments]) == 0
+    return json.loads(capsys.readouterr().out)["examples"]
+
+
+def test_list_has_every_shipped_file_and_writes_nothing(capsys):
+    shipped = {path.name for path in EXAMPLES_DIR.iterdir() if path.is_file()}
+    assert {entry["name"] for entry in run_examples(capsys)} == shipped
+    assert os.listdir() == []
+
+
+@pytest.mark.parametrize("directory", [".", "a/b", "my nodes", "-x"])
+def test_printed_commands_name_executable_copies(directory, capsys):
+    for entry in run_examples(capsys, "--", directory):
+        if entry["command"]:
+            (program,) = own.command.make_context("own", shlex.split(entry["command"])[2:]).params["program"]
+            assert os.path.samefile(program, os.path.join(directory, entry["name"]))
+            assert os.access(program, os.R_OK if program.endswith(".toml") else os.X_OK)
+    assert sorted(os.listdir(directory)) == sorted(NAMES)
+
+
+def test_existing_files_and_dangling_links_are_kept(capsys, tmp_path):
+    (tmp_path / "raft.py").write_text("edited")
+    (tmp_path / "echo.py").symlink_to(tmp_path / "missing")
+    entries = run_examples(capsys, str(tmp_path))
+    assert {entry["name"] for entry in entries if not entry["copied"]} == {"raft.py", "echo.py"}
+    assert (tmp_path / "raft.py").read_text() == "edited"
+    assert not (tmp_path / "missing").exists()
+
+
+@pytest.mark.parametrize("directory", ["", "../file", "../file/nodes"])
+def test_unusable_directory_is_a_usage_error(directory, capsys, tmp_path):
+    (tmp_path / "file").touch()
+    assert run(["examples", directory]) == 2
+    assert len(capsys.readouterr().err.splitlines()) == 1

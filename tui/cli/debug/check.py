@@ -1,0 +1,270 @@
+"""`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
+
+`cluster.session.history_files` reads and checks each history. The counterexample is called a *witness*.
+"""
+
+from __future__ import annotations
+
+import gc
+import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+import click
+import msgspec
+
+from cluster.check.formats import FORMATS
+from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
+from cluster.check.initial_values import UNSTATED, parse_initial_value
+from cluster.check.operations import MODELS
+from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
+from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
+from cluster.check.reporting.workloads import WorkloadReport
+from cluster.check.workloads import consistency
+from cluster.check.workloads.registry import WORKLOADS
+from cluster.check.workloads.result import Verdict
+from cluster.core.errors import UsageError
+from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
+from cluster.session.history_input import source_name
+from cluster.text.plaintext import mask_controls
+from tui.cli.debug.check_progress import ProgressPrinter
+from tui.cli.debug.check_workers import check_in_workers
+from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
+
+EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
+_EXIT_CODES_WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
+
+EPILOG = """\b
+The workload is detected from the operation names:
+  lin-kv                 read, write, cas: linearizability
+  txn-list-append        txn [[:append k v] [:r k [v]]]: isolation
+  txn-rw-register        txn [[:w k v] [:r k v]]: isolation
+  broadcast, g-set       broadcast or add, read: no lost elements
+  g-counter, pn-counter  add, read: the final sum
+  kafka                  send, poll: no lost or reordered messages
+  echo, unique-ids       echo; generate
+
+\b
+A history is linearizable if every operation appears to take effect
+atomically at some instant between its request and its response.
+
+\b
+HISTORY is a file, or - for standard input. Formats:
+  jsonl        {"type": "invoke", "process": 4, "f": "write",
+               "key": "x", "value": 1, "time": 5}
+  edn          {:type :invoke, :process 4, :f :write, :value 1, :time 5}
+  jepsen-log   INFO  jepsen.util - 4  :invoke  :write  1
+
+Recordings from `faultline live --record` and Jepsen's history.edn, history.txt and jepsen.log are accepted
+unchanged, as are arrays of records, UTF-16 and gzip.
+
+\b
+Each operation has two records: invoke, then one of these results:
+  ok     the operation succeeded
+  fail   it definitely had no effect
+  info   the outcome is unknown, as after a timeout
+
+\b
+Operations of lin-kv, by model:
+  register   read, write, cas [expected new]
+  kv         the same, plus get, put, append, delete
+
+Give the key in the `key` field, or write every value as [key value]. Without keys, the history describes one register.
+Records that are not operations are skipped, and counted in the report.
+
+To record your own system, have each client log `invoke` before it sends a request, and the result when the response
+arrives. If clients write separate files, concatenate them. Records are ordered by `time`, in integer nanoseconds from
+one clock:
+
+\b
+  cat client-*.jsonl | faultline check -
+
+If your log has one record per operation, with start and end times, split it with jq:
+
+\b
+  jq -c '{process: .client, f: .op, key, value} +
+    ({type: "invoke", time: .start},
+     {type: (if .status == 200 then "ok" else "info" end), time: .end})
+  ' LOG | faultline check -
+
+Initial values are unknown, except in a lab recording, which starts empty. If the result depends on an initial value,
+the verdict is "unknown" and the report suggests a value for --initial: a number (--initial 0), a quoted string
+(--initial '"a"'), or nil for an absent key.
+
+\b
+Exit codes (with several histories, the order of precedence is 1, 2, 3):
+  0  linearizable or valid
+  1  not linearizable or invalid
+  2  malformed history
+  3  unknown or vacuous
+  4  out of memory or internal error
+"""
+
+
+@click.command("check", epilog=EPILOG)
+@click.argument("histories", metavar="HISTORY...", nargs=-1, required=True, type=click.Path(allow_dash=True))
+@click.option(
+    "-w",
+    "--workload",
+    type=click.Choice([REGISTER_WORKLOAD, *WORKLOADS], case_sensitive=False),
+    metavar="NAME",
+    help="Workload, as listed below.  [default: detected]",
+)
+@click.option(
+    "--consistency",
+    "--consistency-models",
+    "consistency_models",
+    metavar="MODELS",
+    help=f"Comma-separated consistency models for transactions: {consistency.MODELS_HINT}.  "
+    f"[default: {consistency.DEFAULT_MODEL}]",
+)
+@click.option(
+    "--model",
+    type=click.Choice(list(MODELS), case_sensitive=False),
+    help="Data model of each key.  [default: inferred from the operations]",
+)
+@click.option(
+    "--format",
+    "format_name",
+    type=click.Choice(list(FORMATS), case_sensitive=False),
+    help="Input format.  [default: detected]",
+)
+@click.option(
+    "--steps",
+    type=click.IntRange(1, 100_000_000),
+    default=STEPS_MAX,
+    show_default=True,
+    help="Maximum number of search steps (each uses 300 bytes of memory). If the limit is reached, the verdict is "
+    "unknown.",
+)
+@click.option(
+    "--initial",
+    metavar="VALUE",
+    help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
+)
+@click.option("--strict", is_flag=True, help="Treat warnings as failures: the verdict is then invalid.")
+@click.option(
+    "--json",
+    "as_json",
+    is_flag=True,
+    help="Print the report as JSON. Multiple histories are combined in one document under `histories`.",
+)
+def command(
+    histories: tuple[str, ...],
+    model: str | None,
+    format_name: str | None,
+    steps: int,
+    initial: str | None,
+    as_json: bool,
+    workload: str | None = None,
+    consistency_models: str | None = None,
+    strict: bool = False,
+) -> int:
+    """Check client histories for consistency anomalies."""
+    options = CheckOptions(
+        model or "",
+        format_name or "",
+        steps,
+        UNSTATED if initial is None else parse_initial_value(initial),
+        workload or (REGISTER_WORKLOAD if model else ""),
+        () if consistency_models is None else consistency.parse_consistency(consistency_models),
+        strict,
+    )
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH
+    if len(histories) == 1:
+        code, report = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False)
+        if as_json:
+            print(msgspec.json.encode(report).decode())
+        return code
+    codes: list[int] = []
+    documents: list[dict[str, Any]] = []
+    check = partial(_check_one_of_several, options=options, width=width, as_json=as_json)
+    # A longer search needs more memory than several workers should take at once, and needs a progress line.
+    with check_in_workers(check, histories if steps <= STEPS_MAX else ()) as result_of:
+        for history in histories:
+            code, report = result_of(history)
+            if code == USAGE:
+                print_error(report["error"], USAGE)
+            codes.append(code)
+            documents.append({"history": history, **report})
+    worst = next(code for code in _EXIT_CODES_WORST_FIRST if code in codes)
+    if as_json:
+        print(
+            msgspec.json.encode({"verdict": documents[codes.index(worst)]["verdict"], "histories": documents}).decode()
+        )
+    return worst
+
+
+def _check_one_of_several(history: str, options: CheckOptions, width: int, as_json: bool) -> tuple[int, dict[str, Any]]:
+    """Like `_check_and_print`, but return the error of a malformed history in the report."""
+    try:
+        return _check_and_print(history, options, width, as_json=as_json, is_one_of_several=True)
+    except UsageError as error:
+        return USAGE, {"verdict": "malformed", "error": str(error)}
+
+
+def _check_and_print(
+    history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool
+) -> tuple[int, dict[str, Any]]:
+    """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
+
+    Without `as_json`, print the text report and return an empty dict.
+    """
+    source = source_name(history)
+    observer = _CommandLineObserver(source)
+    try:
+        report = check_file(history, options, observer)
+    finally:
+        observer.end()
+    code = EXIT_CODES.get(report.result.verdict, UNKNOWN)
+    with translate_errors(source):
+        if as_json:
+            return code, _build_json_report(report)
+        _print_report(source, report, width, is_one_of_several=is_one_of_several)
+    return code, {}
+
+
+def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any]:
+    if isinstance(report, WorkloadReport):
+        return report.build_document()
+    return build_json_report(report.operations, report.result, report.build_witnesses(), report.elapsed_ms)
+
+
+def _print_report(source: str, report: RegisterReport | WorkloadReport, width: int, *, is_one_of_several: bool) -> None:
+    """Print the report. For a linearizability check, print the verdict first, as building a witness can be slow."""
+    if isinstance(report, WorkloadReport):
+        lines = report.format_lines(source, width)
+    else:
+        operations, result, elapsed_ms = report
+        _print_lines([format_verdict(source, operations, result, elapsed_ms)])
+        lines = format_details(operations, result, report.build_witnesses(), width, is_one_of_several)
+    _print_lines([*lines, ""] if lines and is_one_of_several else lines)
+
+
+class _CommandLineObserver(ProgressPrinter):
+    """Shows the progress and the warnings on standard error, and tunes the garbage collector of this process."""
+
+    def warn(self, message: str) -> None:
+        print(f"faultline: {message}", file=sys.stderr)
+
+    @contextmanager
+    def loading(self) -> Iterator[None]:
+        """Disable garbage collection while a history loads, then freeze the loaded objects (`gc.freeze`).
+
+        None of the loaded records becomes garbage, and scanning them would take 10% of the run time.
+        """
+        was_enabled = gc.isenabled()
+        gc.disable()
+        try:
+            yield
+        finally:
+            gc.freeze()
+            if was_enabled:
+                gc.enable()
+
+
+def _print_lines(lines: list[str]) -> None:
+    print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)

@@ -1,0 +1,375 @@
+"""`faultline debug SEED|REPRO|RECORDING`: step through a run, trace causes, and branch a simulated run.
+
+SEED is the seed of a simulated run, REPRO a failing run saved by `sim`, and RECORDING a file from `live --record`.
+
+Exit codes:
+- 0: All debugger commands succeeded, and no invariant violation was found.
+- 1: All debugger commands succeeded, and the run violates an invariant or misses an expectation of its script.
+- 2: A command is invalid.
+- 3: The run does not contain a requested step, message or event, or a repro's replay differs from its stored run.
+  Also, as in `sim`, a script line never succeeded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+import msgspec
+
+from cluster.commands.tuning import TuningChange
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros
+from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
+from cluster.telemetry.specs import SEED_MAX, LabSpec
+from cluster.text.input_files import read_script, starts_with
+from tui.cli.bug_list import list_bugs_if_requested
+from tui.cli.debug.live import run_live_commands
+from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
+from tui.cli.debug.text import render_svg, run_and_report
+from tui.cli.exits import GOOD, VIOLATION, print_error
+from tui.cli.script_report import print_warnings
+from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
+from tui.option_types import Duration, keep_going_option, list_given_options, set_option
+
+if TYPE_CHECKING:
+    from cluster.causes.debugger import ReadOnlyDebugger
+    from cluster.commands.script import ScriptLine
+    from cluster.session.recording import Recording
+    from cluster.sim.debugger import Debugger
+    from cluster.telemetry.skips import RunWarning
+    from tui.web.settings import ShareSettings
+
+# Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
+_RunDebugger = Callable[[Sequence[str], Callable[[], Mapping[str, object]]], int]
+_FAULT_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
+_FAULT_NAMES = tuple(_FAULT_DISPLAY_NAMES.get(name, name) for name in FAULTS)
+COMMANDS_HELP = """\
+  to TARGET              Go to a step (877), message (m906), time (1.2s),
+                         end, violation or a PATTERN
+  step [N], back [N]     Go forward or back N steps
+  continue [5s]          Run for a duration, or to a breakpoint or the end
+  why [SUBJECT]          Explain this step, 877, m906, violation or a PATTERN
+  why n3 suspected       Explain a suspicion, or why there is none; add
+                         'by n1' to choose the observer
+  why rumor [at n7]      Show how a rumor spread, and what delayed it
+  find PATTERN           List the matches after this step
+  show [NODES] [PART]    Show node state: log, progress, store, phi or gossip
+  drop [m906]            Drop a message in a new branch
+  delay [m906] 80ms      Delay a message in a new branch
+  crash n3 for 1s        Run a fault, put, rumor or tune in a new branch
+  branches, branch b     List the branches, or switch to one
+  undo                   Return to the parent branch
+  compare [a]            Compare this branch with another
+  blame                  Find where an injected bug caused the violation
+  save FILE              Save this branch for sim --repro
+  export FORMAT FILE     Export as shiviz, chrome, mermaid or svg
+With --live, faults and drops apply to the running cluster:
+  break on PATTERN       Freeze the cluster at every match
+  break off              Clear all breakpoints"""
+PATTERNS_HELP = """\
+A PATTERN matches a message or an event:
+  RequestVote from n4 to n1, Heartbeat lost, AppendEntries with term > 1
+  role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
+  n3 suspected by n1, n3 cleared, rumor at n7,
+  timer, disk, request, get k0, start, crash, pause, fault, partition"""
+EPILOG = f"""\b
+Examples:
+  faultline debug 4 --calm          Open the message timeline of seed 4
+  faultline debug 4 --calm --do -   Read commands from standard input
+  faultline debug lab.flt           Open a recording made with --messages
+  faultline debug 4 --calm --do 'to role leader' --do why
+  faultline debug 4 --calm --do 'to VoteResponse' --do drop --do compare
+  faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
+  faultline debug repro-17.json --do 'why violation' --do blame
+  faultline debug --live --do 'crash leader' --do 'to RequestVote'
+
+\b
+Commands for --do:
+{COMMANDS_HELP}
+
+\b
+{PATTERNS_HELP}
+"""
+PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
+
+
+@click.command("debug", epilog=EPILOG)
+@click.argument("target", metavar="SEED|REPRO|RECORDING", default="")
+@click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")
+@click.option(
+    "--for",
+    "for_us",
+    type=Duration(),
+    default=10 * SECOND,
+    help="With --live, the time limit for the `to` and `continue` commands.  [default: 10s]",
+)
+@click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
+@click.option(
+    "--steps",
+    type=int,
+    help="Number of simulation steps before all faults are healed. A script always runs to its end.  "
+    f"[default: {STEPS_DEFAULT}; with --script, the script's length]",
+)
+@click.option(
+    "--faults",
+    metavar="LIST",
+    help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(_FAULT_NAMES)}.  "
+    "[default: all; with --calm or --script, none]",
+)
+@click.option(
+    "--break",
+    "--bug",
+    "bugs",
+    multiple=True,
+    metavar="BUG",
+    callback=list_bugs_if_requested,
+    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
+)
+@set_option
+@click.option("--gossip", "gossip_checks", is_flag=True, help="Check the gossip invariants, as `sim --gossip` does.")
+@click.option("--clients", default=0, help="Number of clients.  [default: random, derived from the seed]")
+@click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks.")
+@click.option(
+    "--script",
+    default="",
+    metavar="FILE",
+    help="Run a script with lines such as 'at 1 crash leader', as `sim` does. Use '-' for standard input.",
+)
+@keep_going_option
+@click.option(
+    "--rerun",
+    is_flag=True,
+    help="If a repro file no longer reproduces its recorded run, show the new run instead of the recording.",
+)
+@click.option(
+    "--do",
+    "commands",
+    multiple=True,
+    metavar="COMMAND",
+    help="Run a debugger command (repeatable). Use '-' to read commands from standard input.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print all command output as one JSON document.")
+@share_options()
+@click.pass_context
+def command(
+    ctx: click.Context,
+    target: str,
+    live: bool,
+    for_us: Micros,
+    nodes: int,
+    steps: int | None,
+    faults: str | None,
+    bugs: tuple[str, ...],
+    tuning: tuple[TuningChange, ...],
+    gossip_checks: bool,
+    clients: int,
+    calm: bool,
+    script: str,
+    keep_going: bool,
+    rerun: bool,
+    commands: tuple[str, ...],
+    as_json: bool,
+    share: ShareSettings | None,
+) -> int:
+    """Step through a run, trace causes, and branch from any step.
+
+    Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
+    """
+    is_interactive = not commands and not as_json and supports_full_screen()
+    if not is_interactive:
+        reject_share(share, "--do or --json")
+    if live:
+        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
+        if is_interactive:
+            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write_output_file, for_us, share)
+        return run_live_commands(
+            _build_lab_spec(target, nodes, bugs, tuning),
+            for_us,
+            _require_commands(commands),
+            PROMPT_HELP,
+            _write_output_file,
+            as_json=as_json,
+        )
+    if not target:
+        raise UsageError(
+            "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
+            "cluster"
+        )
+    from cluster.session.recording import Recording
+    from cluster.sim.debugger import Debugger
+    from cluster.sweep.options import build_template
+
+    debugger: ReadOnlyDebugger[Any]
+    source = target
+    warning = ""
+    lines: Sequence[ScriptLine] = ()
+    recording_warnings: Sequence[RunWarning] = ()
+    if _is_recording(target):
+        _reject_options(ctx, "cannot be used with a recording")
+        debugger, recording_warnings = _open_recording(Recording(target), target)
+    elif target.isascii() and target.isdigit() and len(target) < 19:
+        for option in {"--for", "--rerun"}.intersection(list_given_options(ctx, allowed=("target",))):
+            print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
+        template = build_template(
+            nodes=nodes,
+            steps=steps,
+            faults=faults or ("none" if calm else None),
+            bugs=bugs,
+            calm=calm,
+            tuning=tuning,
+            gossip_checks=gossip_checks,
+            has_script=bool(script),
+            keep_going=keep_going,
+        )
+        setup, lines = _add_script(msgspec.structs.replace(template, seed=int(target), clients=clients), script)
+        check_setup(setup)
+        debugger = Debugger(setup, _write_output_file)
+        source = f"seed {target}"
+    else:
+        _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed=("rerun",))
+        debugger, warning = _open_repro(target, rerun=rerun)
+    debugger.formats["svg"] = render_svg
+
+    def run(notices: Sequence[str], extra_json: Callable[[], Mapping[str, object]]) -> int:
+        if is_interactive:
+            return show_debugger(debugger, source, warning, share, notices)
+        return run_and_report(
+            debugger,
+            _require_commands(commands),
+            target,
+            PROMPT_HELP,
+            as_json=as_json,
+            divergence_warning=warning,
+            extra_json=extra_json,
+        )
+
+    if isinstance(debugger, Debugger):
+        return _debug_simulation(debugger, lines, run)
+    return run(
+        [each.text for each in recording_warnings], lambda: {"warnings": msgspec.to_builtins(recording_warnings)}
+    )
+
+
+def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger) -> int:
+    """Call `run`, and then report what the current branch did not run. `lines` is empty for a repro."""
+    from cluster.commands.script import parse_script_lines
+    from tui.cli.debug.script_debug import derive_script_exit_code, format_notices, preview_run, report_branch
+
+    setup = debugger.run.setup
+    if setup.script and not lines:
+        lines = parse_script_lines("\n".join(setup.script))
+    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines))
+    for notice in format_notices(report_branch(debugger.run, lines)):
+        print_error(notice, GOOD)
+    if code != GOOD:
+        return code
+    return derive_script_exit_code(debugger.run) if debugger.run.violation is None else VIOLATION
+
+
+def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
+    if not commands:
+        raise UsageError(
+            "no commands given: use --do 'to role leader' --do why, or --do - to read standard input (see --help)"
+        )
+    return commands
+
+
+def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
+    """Build the spec that `faultline live` would use, with message tracing enabled from the start."""
+    from cluster.supervisor.profiles import check_spec
+
+    if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
+        raise UsageError(
+            f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
+        )
+    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, injected_bugs=bugs, tuning=tuning, tracing=True)
+    check_spec(spec)
+    return spec
+
+
+def _write_output_file(name: str, data: bytes) -> None:
+    from cluster.text.output_files import write_atomically
+
+    write_atomically(Path(name), data)
+
+
+def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
+    """Return the setup with the script at `path`, if there is one, and the script's lines."""
+    from cluster.sim.script_parsing import encode_script, parse_simulated_script
+
+    if not path:
+        return setup, []
+    name, text = read_script(path)
+    lines = parse_simulated_script(text, name, setup.members)
+    return msgspec.structs.replace(setup, script=encode_script(lines)), lines
+
+
+# ---- recordings -----------------------------------------------------------------------------------------------------
+
+
+def _is_recording(path: str) -> bool:
+    from cluster.session.recording_format import HEADER_PREFIX
+
+    return starts_with(path, HEADER_PREFIX)
+
+
+def _open_recording(recording: Recording, path: str) -> tuple[ReadOnlyDebugger[Any], list[RunWarning]]:
+    """Load a recording into a debugger, and close it. Print and return its warnings.
+
+    Raise `UsageError` if the recording has no messages.
+    """
+    from cluster.causes.debugger import ReadOnlyDebugger
+    from cluster.session.recorded_trace import load_observed_run, load_recorded_run
+    from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
+    from cluster.telemetry.traffic import KIND_USER_NODES
+
+    try:
+        warnings = recording.list_warnings()
+        print_warnings(warnings)
+        opened = recording.event(0)
+        is_own = isinstance(opened, LabOpened) and opened.kind == KIND_USER_NODES
+        run = load_observed_run(recording) if is_own else load_recorded_run(recording)
+        if run.gap_warning:
+            warnings.append(RunWarning(INCOMPLETE_FILE, f"{path}: {run.gap_warning}"))
+            print_warnings(warnings[-1:])
+        return ReadOnlyDebugger(run, _write_output_file), warnings
+    finally:
+        recording.close()
+
+
+# ---- repros ---------------------------------------------------------------------------------------------------------
+
+
+def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
+    """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
+    from cluster.sim.debugger import Debugger
+    from cluster.sim.repro import is_same_run, try_replay
+    from tui.cli.debug.repro_files import divergence_note, has_usable_recording, load_repro, open_stored_recording
+
+    repro = load_repro(path)
+    outcome = try_replay(repro)
+    same = is_same_run(repro, outcome)
+    shows_recording = not same and not rerun and has_usable_recording(repro)
+    warning = "" if same else divergence_note(repro, path, shows_recording=shows_recording)
+    debugger: ReadOnlyDebugger[Any]
+    if shows_recording:
+        debugger, _ = _open_recording(open_stored_recording(repro, path), path)
+        has_violation = debugger.run.violation is not None
+    elif outcome is None:
+        raise UsageError(warning)
+    else:
+        debugger = Debugger(repro.setup, _write_output_file)
+        has_violation = outcome.violation is not None
+    if has_violation:
+        debugger.go_to_violation()
+    return debugger, warning
+
+
+def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = ()) -> None:
+    """Raise `UsageError` if the user gave an option that configures a new run, unless it is in `allowed`."""
+    if given := list_given_options(ctx, ("target", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)):
+        raise UsageError(f"{', '.join(given)}: {reason}")

@@ -1,0 +1,122 @@
+"""Opens the full-screen debugger for `faultline debug`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from tui.cli.debug.text import render_svg
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.share_options import mirror_modes
+
+if TYPE_CHECKING:
+    from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
+    from cluster.core.types import Micros
+    from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.specs import LabSpec
+    from tui.modes.debugger.state import RunSource
+    from tui.modes.debugger.target import DebugTarget
+    from tui.web.settings import ShareSettings
+
+
+def supports_full_screen() -> bool:
+    """Return whether the user is at a terminal that supports the full-screen UI."""
+    from tui.cli.dashboard import DUMB_TERMINALS
+
+    return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
+
+
+def show_debugger(
+    debugger: ReadOnlyDebugger[Any],
+    source: str,
+    divergence_warning: str,
+    share: ShareSettings | None = None,
+    notices: Sequence[str] = (),
+) -> int:
+    """Show the debugger until the user quits, and return the exit code.
+
+    The exit code is 3 if there is a `divergence_warning`. Otherwise it is 1 if the run violates an invariant, and 0 if
+    it does not.
+
+    Args:
+        source: A description of the run, for the title bar.
+        divergence_warning: A warning that the replayed run differs from the saved one, or "".
+        share: If given, the settings of a web server that also shows the screen in browsers.
+        notices: Lines to show until the first command runs. They do not affect the exit code.
+    """
+    from cluster.causes.own.run import ObservedRun
+    from cluster.sim.debugger import Debugger
+    from tui.cli.dashboard import require_terminal
+    from tui.modes.debugger.run import DebugRun
+    from tui.modes.debugger.state import RunSource
+
+    require_terminal()
+    own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
+    if own_lab is not None and debugger.run.violation is not None:
+        debugger.go_to_violation()  # the screen then starts with the explanation, as for a repro
+    run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
+    run_source = RunSource.SIMULATION if isinstance(debugger, Debugger) else RunSource.RECORDING
+    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))
+    if divergence_warning:
+        return print_error(divergence_warning, UNKNOWN)
+    return GOOD if debugger.run.violation is None else VIOLATION
+
+
+def show_live_debugger(
+    spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None = None
+) -> int:
+    """Start a lab and debug it until the user quits. Return the exit code.
+
+    `write_file` saves exports. `run_limit_us` is the time limit of the `to` and `continue` commands.
+    """
+    from tui.cli.dashboard import require_terminal
+
+    require_terminal()
+    print_error(f"starting {spec.nodes} nodes …", GOOD)
+    return asyncio.run(_debug_live_lab(spec, write_file, run_limit_us, share))
+
+
+async def _debug_live_lab(
+    spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None
+) -> int:
+    from cluster.session.live_debugger import open_live_debugger
+    from tui.modes.debugger.live_run import LiveDebugRun
+    from tui.modes.debugger.state import RunSource
+
+    async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
+        debugger.formats["svg"] = render_svg
+        await _run_debugger_screen(LiveDebugRun(debugger), RunSource.LIVE, share)
+        lost = debugger.disconnect_reason  # read before the normal shutdown closes the connection
+    if lost:
+        return print_error(lost, ENVIRONMENT)
+    return GOOD if debugger.run.violation is None else VIOLATION
+
+
+async def _run_debugger_screen(
+    run: DebugTarget, source: RunSource, share: ShareSettings | None, own_lab: LabOpened | None = None
+) -> None:
+    """Show `run` in a dashboard that has only the debugger screen.
+
+    If the run's nodes are the user's own programs (`faultline own`), `own_lab` is the event that describes their lab.
+    """
+    from cluster.session.idle import IdleSession
+    from cluster.telemetry.view import ClusterView
+    from tui.app import DashboardOptions, FaultlineApp
+    from tui.cli.dashboard import build_app, run_app
+    from tui.modes.debugger.mode import DebuggerMode
+    from tui.modes.debugger.state import DebuggerState
+    from tui.modes.own.mode import UserNodeTimelineMode
+    from tui.state import UiState
+
+    def begin(app: FaultlineApp) -> None:
+        app.context.controller_for_class(DebuggerMode).enter()
+
+    session = IdleSession()
+    ui = UiState(screen="timeline", has_lab=False).with_mode_state(DebuggerState(source=source))
+    mode = DebuggerMode(run) if own_lab is None else UserNodeTimelineMode(run)
+    async with mirror_modes(share) as modes:
+        app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))
+        await run_app(app, session)

@@ -1,0 +1,199 @@
+"""`faultline sim --repro`: replay a failing run that `sim` saved as a repro file.
+
+If the simulator has changed since, the replay may differ from the saved run and miss its violation. The command then
+reports the saved violation, and searches other seeds for a run that fails the same check.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from cluster.commands import display_command
+from cluster.sim.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
+from cluster.sim.repro_search import search_for_violation
+from cluster.sim.run import Outcome
+from cluster.sim.setup import display_fault_kind
+from cluster.sim.shrink import shrink
+from cluster.telemetry.check_names import display_check
+from cluster.text.escaping import quote_path
+from cluster.text.output_files import write_atomically
+from cluster.text.plaintext import mask_controls
+from tui.cli.debug.repro_files import describe_divergence, has_usable_recording, load_repro
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
+
+
+class _Violation(msgspec.Struct, frozen=True):
+    """A violation in a report.
+
+    Attributes:
+        monitor: The name of the check that failed, or "" if there was no violation.
+        evidence: The description of the violation.
+        witness: The records that prove the violation, as lines of text.
+        at_step: The simulation step of the violation.
+    """
+
+    monitor: str = ""
+    evidence: str = ""
+    witness: tuple[str, ...] = ()
+    at_step: int = 0
+
+
+class _SearchResult(msgspec.Struct, frozen=True):
+    """The result of searching for a stored violation.
+
+    `seed` and `violation` are None if it was not found. `repro` is the path of the newly saved file.
+    """
+
+    runs: int
+    seed: int | None = None
+    violation: _Violation | None = None
+    repro: str = ""
+
+
+def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
+    """Replay a repro, print the report and return the exit code.
+
+    If other seeds must be searched, try those in `seeds`, and save the new repro in the directory `out`.
+    """
+    repro = load_repro(path)
+    outcome = try_replay(repro)
+    same = is_same_run(repro, outcome)
+    replayed = _violation_from_outcome(outcome)
+    search = None
+    if not same:
+        print_error(f"{path}: {describe_divergence(repro)}", GOOD)
+    if not same and repro.monitor and not repro.edited and replayed.monitor != repro.monitor:
+        print_error(
+            f"searching seeds {seeds[0]}..{seeds[-1]} for the stored violation ({display_check(repro.monitor)})", GOOD
+        )
+        search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
+
+    found = replayed if search is None or search.violation is None else search.violation
+    if found.monitor:
+        code, reason = VIOLATION, display_check(found.monitor)
+    else:
+        code, reason = (GOOD, "") if same else (UNKNOWN, "the replay differs from the stored run")
+    skipped = _list_skipped(outcome)
+    if as_json:
+        print(json.dumps({**_build_json_report(repro, outcome, search), **skipped}, ensure_ascii=False))
+    else:
+        rows = [*script_rows(skipped["script"]), *warning_rows(skipped), verdict_row(code, reason)]
+        lines = [*map(mask_controls, _format_report(repro, path, outcome, search)), *format_rows(rows)]
+        print(with_launcher_name("\n".join(lines)))
+    return code
+
+
+def _list_skipped(outcome: Outcome | None) -> dict[str, Any]:
+    """Return the `script` and `warnings` fields of the report."""
+    if outcome is None:
+        return {"script": [], "warnings": []}
+    return {
+        "script": [line.document() for line in outcome.lines],
+        "warnings": msgspec.to_builtins(outcome.skips.list_warnings()),
+    }
+
+
+def _violation_from_outcome(outcome: Outcome | None) -> _Violation:
+    if outcome is None or outcome.violation is None:
+        return _Violation()
+    return _Violation(
+        outcome.violation.check_name, outcome.violation.evidence, outcome.violation.witness, outcome.at_step
+    )
+
+
+def _violation_from_repro(repro: Repro) -> _Violation:
+    return _Violation(repro.monitor, repro.evidence, repro.witness, repro.at_step)
+
+
+def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
+    result = search_for_violation(repro, seeds)
+    if result.violating_run is None:
+        return _SearchResult(result.run_count)
+    smallest = shrink(result.violating_run)
+    saved = str(file)
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(file, encode_repro(build_repro(smallest)))
+    except OSError as error:
+        print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
+        saved = ""
+    return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved)
+
+
+def _build_json_report(repro: Repro, outcome: Outcome | None, search: _SearchResult | None) -> dict[str, object]:
+    return {
+        "seed": repro.setup.seed,
+        "mistakes": repro.setup.injected_bugs,
+        **msgspec.structs.asdict(_violation_from_outcome(outcome)),
+        "same": is_same_run(repro, outcome),
+        "trace_hash": "" if outcome is None else outcome.trace_hash,
+        "simulator_revision": SIMULATOR_REVISION,
+        "edited": repro.edited,
+        "stored": {
+            **msgspec.structs.asdict(_violation_from_repro(repro)),
+            "simulator_revision": repro.simulator_revision or None,
+        },
+        "search": msgspec.to_builtins(search),
+    }
+
+
+def _format_report(repro: Repro, path: str, outcome: Outcome | None, search: _SearchResult | None) -> Iterator[str]:
+    yield from _format_setup(repro)
+    replayed = _violation_from_outcome(outcome)
+    if is_same_run(repro, outcome):
+        yield from _format_violation("result", replayed)
+        return
+    yield from _format_violation("stored result", _violation_from_repro(repro))
+    if outcome is None:
+        yield "this run: stopped, because a saved debugger command refers to a step or message that does not exist"
+    elif replayed.monitor or repro.edited or not repro.monitor:
+        yield from _format_violation("this run", replayed)
+    else:
+        yield "this run: diverged from the stored run and did not reach the violation"
+    if search is not None:
+        yield from _format_search_result(search)
+    if has_usable_recording(repro):
+        yield f"stored recording: faultline debug {quote_path(path)}"
+
+
+def _format_setup(repro: Repro) -> Iterator[str]:
+    setup = repro.setup
+    yield f"seed {setup.seed}, {setup.nodes} nodes"
+    if setup.injected_bugs:
+        yield f"injected bugs: {', '.join(setup.injected_bugs)}"
+    if setup.tuning:
+        yield f"settings: {', '.join(f'{field}={value}' for field, value in setup.tuning)}"
+    if setup.keep_going:
+        yield "options: --keep-going"
+    if setup.schedule is None and setup.fault_kinds:
+        yield f"faults: random ({', '.join(map(display_fault_kind, setup.fault_kinds))})"
+    elif not setup.schedule and not setup.script:
+        yield "faults: none"
+    for label, lines in (("faults", setup.schedule), ("script", setup.script), ("debugger changes", setup.overrides)):
+        if lines:
+            yield f"{label}:"
+            yield from (f"  {display_command(line)}" for line in lines)
+
+
+def _format_violation(label: str, violation: _Violation) -> Iterator[str]:
+    if not violation.monitor:
+        yield f"{label}: no violation"
+        return
+    yield f"{label}: violation of '{display_check(violation.monitor)}' at step {violation.at_step}"
+    yield from (f"  {line}" for line in (violation.evidence, *violation.witness))
+
+
+def _format_search_result(search: _SearchResult) -> Iterator[str]:
+    if search.violation is None:
+        yield f"search: not found in {search.runs} runs. The bug may still be present; use --seeds to try more seeds."
+        return
+    yield from _format_violation(f"found again with seed {search.seed}", search.violation)
+    if search.repro:
+        yield f"new repro: {search.repro}"

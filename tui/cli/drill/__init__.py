@@ -1,0 +1,1 @@
+"""The commands that run on-call drills and list their results."""

@@ -1,0 +1,390 @@
+"""`faultline drill SLUG`: run an on-call drill on the incident named SLUG, and print the score.
+
+In a drill, a trainee is paged for a running incident, and must diagnose and mitigate it. This module validates the
+options and picks the interface: `drill_full_screen`, `drill_text_mode`, or `drill_share` for a team in browsers.
+
+`--join` connects to another terminal's drill, or continues an interrupted one from its *checkpoint* (saved state):
+
+    --join instructor|observer  Attach to a running drill.
+    --join instructor SLUG      Choose the incident, and wait for a trainee.
+    --join                      As the trainee, start a waiting instructor's drill, or resume an interrupted one.
+    PATH --join                 Resume an interrupted drill whose incident was loaded from the directory PATH.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import nullcontext
+from functools import partial
+from typing import TYPE_CHECKING, Literal, get_args
+
+import click
+
+from cluster.core.errors import UsageError
+from cluster.text.input_files import read_script
+from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
+from scenarios.run.time_scale import measure_scale
+from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident
+from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
+from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.drill.text_mode import run_text_drill
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
+from tui.cli.incident.options import (
+    OPTIONAL_SLUG_ARGUMENT,
+    ensure_runs_dir,
+    print_progress,
+    print_result,
+    probe_backends,
+    run_options,
+)
+from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
+from tui.cli.share_options import share_options
+from tui.cli.user_paths import drills_home, effects_home
+
+if TYPE_CHECKING:
+    from scenarios.drill.actions import DrillAction
+    from scenarios.drill.plan import Plan
+    from scenarios.drill.resumable import ClaimedCheckpoint
+    from scenarios.spec.model import IncidentSpec
+    from tui.modes.drill.run import DrillOptions
+    from tui.web.settings import ShareSettings
+
+# The role in which a user joins a drill.
+JoinRole = Literal["trainee", "instructor", "observer"]
+NAME_CHARS_MAX = 60
+
+_LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
+_JOIN_HELP = (
+    "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
+    "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
+    "disconnected in the last ten minutes. To resume a drill of your own incident, use `drill PATH --join`."
+)
+_OUT_HELP = (
+    "Also write the result to FILE as JSON, for `faultline drills FILE`. If FILE exists, its content is kept in a "
+    "numbered backup file."
+)
+_SHARE_HELP = "Run a team drill in web browsers. Prints links for the responders, an instructor and observers."
+_RESPONDERS_HELP = (
+    "Comma-separated names of up to eight responders for --share. The first is the incident commander.  [default: "
+    "Commander,Responder]"
+)
+
+EPILOG = """\
+A service processes a batch of requests every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy
+and set the baseline. The incident then affects every batch until you mitigate it.
+
+In a terminal you respond from the on-call console (or a text prompt, with --lines). To automate the response, use
+--script:
+
+\b
+  at 6 ack                        acknowledge, 6 s after the page
+  at 10 severity 2                set the severity, from 1 (highest) to 3
+  at 15 update Investigating      post a status update
+  at 20 pin ledger/payd charged   pin the latest line with this phrase
+  at 25 diagnose expired_lock     root cause: ID, letter or unique phrase
+  at 26 detail w1                 answer the detail question (levels 2, 3)
+  at 30 mitigate fencing on       change a setting
+  batch 9 resolve                 resolve when batch 9 starts
+
+With --json, the console still opens on your terminal, and standard output receives only the result.
+
+Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctly diagnosed, 2 usage error,
+3 not scored, 4 environment failure.
+"""
+
+
+@click.command("drill", epilog=EPILOG)
+@OPTIONAL_SLUG_ARGUMENT
+@click.option(
+    "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
+)
+@click.option(
+    "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
+)
+@click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
+@click.option(
+    "--batches",
+    type=click.IntRange(1, 100),
+    help="Maximum drill length, in batches of requests.  [default: 24, 30 or 36, depending on --level]",
+)
+@click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
+@click.option(
+    "--join",
+    "--seat",
+    "role",
+    type=click.Choice(get_args(JoinRole)),
+    is_flag=False,
+    flag_value="trainee",
+    help=_JOIN_HELP,
+)
+@click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
+@click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
+@click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
+@click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
+@METRICS_OPTION
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@click.option("--responders", multiple=True, metavar="NAMES", help=_RESPONDERS_HELP)
+@share_options(_SHARE_HELP)
+@run_options
+def command(
+    slug: str,
+    any_incident: bool,
+    family: str,
+    level: int,
+    batches: int | None,
+    lab: bool,
+    role: JoinRole | None,
+    lines: bool,
+    script: str,
+    name: str,
+    out: str | None,
+    theme: str,
+    ascii_only: bool,
+    responders: tuple[str, ...],
+    share: ShareSettings | None,
+    seed: int | None,
+    scale: float | None,
+    backends: tuple[str, ...],
+    runs: str,
+    as_json: bool,
+) -> int:
+    """Practice on-call response to an incident and get a score.
+
+    After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
+    that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
+    incident's name or number, or the path of its directory.
+    """
+    from scenarios.catalog import pack_directory
+    from scenarios.drill.factory import plan_drill
+    from scenarios.drill.resumable import ClaimedCheckpoint
+    from scenarios.run.runner import choose_seed
+    from tui.modes.drill.run import DrillOptions
+
+    blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
+    resumed = None
+    trainee = _normalize_name(name)
+    sink = ResultSink(out)
+    interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
+    _check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
+    if role is not None:
+        from tui.cli.drill.join import find_drill_for_trainee, invite_trainee, join_drill
+
+        if any_incident or family or lab:
+            raise UsageError("--join cannot be combined with --random, --family or --lab")
+        if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
+            raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
+        if script and role != "trainee":
+            raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
+        if (trainee or out) and role != "trainee":
+            raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
+        if find_metrics_server() is not None and role != "trainee":
+            raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
+        if role != "trainee":
+            return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
+        chosen = find_drill_for_trainee(seed, interactive=interactive or share is not None)
+        if isinstance(chosen, ClaimedCheckpoint):
+            resumed_plan = chosen.log.plan
+            resumed = chosen
+            slug = _check_resumed_slug(chosen, slug)
+            trainee = trainee or chosen.trainee
+            sink = ResultSink(out or chosen.result_file or None)
+            scale = chosen.resume_state.scale
+            blind = chosen.blind
+            seed = resumed_plan.seed
+            level = resumed_plan.level
+            batches = len(resumed_plan.batches)
+        else:
+            seed = chosen.seed
+            level = chosen.level
+            batches = chosen.batches
+    requested_seed = seed
+    seed = choose_seed(seed)
+    spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab)
+    runs_path = ensure_runs_dir(runs)
+    plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
+    actions = _read_actions(script, spec, plan) if script else ()
+    urls: dict[str, tuple[str, ...]] = {}
+    if slug:
+        urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)
+    elif backends:
+        raise UsageError("--backend requires the SLUG of an incident")
+    scale = scale or (1.0 if lab else float(measure_scale(spec.scenario.core_share)))  # lab drills are not scaled
+    options = DrillOptions(
+        spec,
+        level,
+        batches or 0,
+        seed,
+        scale,
+        urls,
+        runs_path,
+        drills_home(),
+        effects_home(),
+        blind,
+        resumed,
+        trainee=trainee,
+        result_file=sink.absolute_path,
+        on_finished=sink.add,
+        theme=theme,
+        ascii_only=ascii_only,
+        session_context=partial(export_drill_metrics, spec),
+    )
+    if share is not None:
+        return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
+    return _run_solo_drill_and_report(
+        options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
+    )
+
+
+def _check_share_options(
+    share: ShareSettings | None,
+    responders: tuple[str, ...],
+    role: JoinRole | None,
+    *,
+    script: bool,
+    lines: bool,
+    ascii_only: bool,
+) -> None:
+    """Raise `UsageError` for options that conflict with `--share` or need it."""
+    if share is None:
+        if responders:
+            raise UsageError("--responders needs --share")
+        return
+    conflicts = {
+        "--script": script,
+        "--lines": lines,
+        "--ascii": ascii_only,
+        f"--join {role}": role not in (None, "trainee"),
+    }
+    if conflict := next((option for option, is_given in conflicts.items() if is_given), ""):
+        raise UsageError(f"--share cannot be combined with {conflict}: in a team drill, everyone uses a browser")
+    if responders and role is not None:
+        raise UsageError("--responders cannot be combined with --join: a resumed drill keeps its team")
+
+
+def _host_team_drill_and_report(
+    options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
+) -> int:
+    """Host a team drill, print its result and return the exit code."""
+    from scenarios.drill.team import Team
+    from tui.cli.drill.share import build_team, host_team_drill
+
+    saved_members = options.checkpoint.log.members if options.checkpoint is not None else ()
+    team = Team(saved_members) if saved_members else build_team(responders)
+    try:
+        interrupted = host_team_drill(options, team, share)
+    finally:  # a drill that was scored is reported even if saving it failed
+        _print_last_result(sink, as_json=as_json, interactive=False)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
+
+
+def _run_solo_drill_and_report(
+    options: DrillOptions,
+    plan: Plan,
+    actions: tuple[DrillAction, ...],
+    sink: ResultSink,
+    *,
+    interactive: bool,
+    lines: bool,
+    as_json: bool,
+) -> int:
+    """Run a drill for one trainee, print its result and return the exit code.
+
+    Args:
+        interactive: Whether the trainee is at a terminal. Otherwise only the scripted `actions` are performed.
+        lines: Whether `--lines` requested a text prompt instead of the full-screen console.
+    """
+    try:
+        with stdout_on_terminal() if interactive and as_json else nullcontext():
+            if interactive and not lines and supports_full_screen():
+                interrupted = run_full_screen_drill(options)
+            else:
+                interrupted = False
+                run_text_drill(options, plan, actions, interactive=interactive)
+    finally:  # a drill that was scored is reported even if saving it failed
+        _print_last_result(sink, as_json=as_json, interactive=interactive)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
+
+
+def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
+    """Return the exit code. With `as_json`, also print an empty result if the trainee quit before finishing a drill."""
+    if interrupted:
+        return INTERRUPTED
+    if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts
+        print_result({"drills": []}, str, as_json=True)
+    if sink.errors:
+        return ENVIRONMENT
+    if sink.latest is None or sink.latest.score.unscored_reason:
+        return UNKNOWN
+    return GOOD if sink.latest.succeeded else VIOLATION
+
+
+def _normalize_name(name: str) -> str:
+    """Collapse the spaces in `--name`. Raise `UsageError` if it is too long or not printable."""
+    from cluster.text.escaping import CONTROL_CHARACTER
+    from cluster.text.plaintext import UNDECODABLE_BYTE
+
+    normalized = " ".join(name.split())
+    if len(normalized) > NAME_CHARS_MAX:
+        raise UsageError(f"--name: {len(normalized)} characters exceed the limit of {NAME_CHARS_MAX}; shorten it")
+    if CONTROL_CHARACTER.search(normalized) or UNDECODABLE_BYTE.search(normalized):
+        raise UsageError(f"--name: {normalized!a} contains a control character or is not UTF-8; use plain text")
+    return normalized
+
+
+def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> str:
+    """Return the slug of the incident in a resumed drill.
+
+    Raise `UsageError` if the incident cannot be found, or if `requested_slug` names a different incident.
+    """
+    from scenarios.catalog import find_entry
+
+    slug = checkpoint.log.plan.slug
+    if requested_slug not in ("", slug):
+        raise UsageError(
+            f"the disconnected drill uses a different incident than {requested_slug}; to resume that drill, "
+            "run `faultline "
+            "drill --join`"
+        )
+    try:
+        find_entry(slug)
+    except UsageError:
+        raise UsageError(
+            f"cannot resume: {slug} is not a built-in or configured incident; pass its directory, as in `faultline "
+            "drill PATH --join`"
+        ) from None
+    return slug
+
+
+def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
+    """Read and parse a drill script. Raise `UsageError` if it is invalid or too large."""
+    from cluster.commands.script import SCRIPT_LINES_MAX
+    from scenarios.drill.actions import parse_drill_script
+
+    name, text = read_script(script)
+    for number, line in enumerate(text.splitlines(), 1):
+        if number > SCRIPT_LINES_MAX:
+            raise UsageError(f"{name}: the script exceeds the limit of {SCRIPT_LINES_MAX:,} lines")
+        if len(line) > DRILL_LINE_CHARS_MAX:
+            raise UsageError(
+                f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
+            )
+    actions = parse_drill_script(text, name, spec, plan.choices, plan.former_choices)
+    if not actions:
+        print_progress(f"warning: {name}: the drill script has no commands, so no actions will be taken")
+    return actions
+
+
+def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
+    """Print the last drill's result, if there is one, and say which files were written."""
+    from tui.cli.drill.report import build_drill_json, format_drill_report
+
+    if (drill := sink.latest) is None:
+        return
+    print_result(build_drill_json(drill), lambda: format_drill_report(drill), as_json=as_json)
+    if as_json and interactive and not sys.stdout.isatty():
+        click.echo(format_drill_report(drill), err=True)
+    for notice in sink.notices:
+        print_progress(notice)
+    for error in sink.errors:
+        print_error(error, ENVIRONMENT)

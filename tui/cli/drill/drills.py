@@ -1,0 +1,293 @@
+"""`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice.
+
+An incident becomes *due* some time after the user last practised it. See `scenarios.drill.practice.next_due_s`.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+import click
+
+from cluster.core.errors import UsageError
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, USAGE, print_error
+from tui.cli.incident.options import JSON_OPTION, print_result
+from tui.cli.user_paths import drills_home
+from tui.cli.wrapping import output_width, wrap_labelled
+
+if TYPE_CHECKING:
+    from scenarios.drill.results import Result, ResultSet
+    from scenarios.drill.saved_drill import SavedDrill
+
+_NO_DRILLS = "No saved drills. Start one with `faultline drill`."
+UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were saved without a trainee name
+
+
+@click.command("drills")
+@click.argument("files", metavar="[FILE]...", nargs=-1, type=click.Path())
+@click.option(
+    "--due", is_flag=True, help="List up to three incidents that are due for practice, from different families."
+)
+@click.option(
+    "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
+)
+@click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
+@click.option("--timeline", is_flag=True, help="Print the full timeline of the latest drill, in Markdown.")
+@click.option(
+    "--csv",
+    "as_csv",
+    is_flag=True,
+    help="Print the comparison as CSV, with rows for each drill, each person and the team.",
+)
+@JSON_OPTION
+def command(
+    files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, timeline: bool, as_csv: bool, as_json: bool
+) -> int:
+    """List past drills and their scores, or compare people's results.
+
+    Without FILE, list your own drills and when each incident is next due for practice. With FILEs, compare scores and
+    response times, and show the weak areas of each person and of the team. Each FILE is the output of `drill --out`,
+    `drill --json` or `drills --json`, or a directory of such files.
+    """
+    from scenarios.drill.comparison import compare
+    from scenarios.drill.results import read_results
+    from tui.cli.drill.comparison import format_comparison
+
+    if postmortem + timeline + due + rescore + as_csv > 1:
+        raise UsageError("choose only one of --due, --score, --postmortem, --timeline and --csv")
+    for option, is_given in {"--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}.items():
+        if as_json and is_given:
+            raise UsageError(f"--json cannot be combined with {option}; omit one of them")
+    if files and due:
+        raise UsageError("--due applies only to your own drills: omit the FILE arguments")
+    found = read_results(files) if files else _load_own_results()
+    drills = [result.drill for result in found.results]
+    if postmortem or timeline:
+        _print_postmortem_or_timeline(drills, timeline=timeline)
+    elif rescore:
+        _rescore_and_print(found, as_json=as_json)
+    elif as_csv:
+        _print_csv(found)
+    elif files:
+        document = {
+            **_build_results_json(found.results),
+            "comparisons": compare(found.results),
+            "duplicates": found.duplicates,
+        }
+        print_result(document, lambda: format_comparison(found), as_json=as_json)
+    elif due:
+        _print_due(drills, as_json=as_json)
+    else:
+        _print_history(drills, as_json=as_json)
+    return GOOD
+
+
+def _load_own_results() -> ResultSet:
+    """Load the user's own drills, and report the files that cannot be read."""
+    from scenarios.drill.history import load_all
+    from scenarios.drill.results import Result, ResultSet
+
+    own, errors = load_all(drills_home())
+    for error in errors:
+        print_error(error, USAGE)
+    return ResultSet(tuple(Result(drill.responder_label, drill) for drill in own))
+
+
+def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
+    """Build the JSON fields that `read_results` reads back.
+
+    The field `names` lists each drill's trainee. It is needed because a trainee's name may come from the name of the
+    drill's file, and is then missing from the drill itself.
+    """
+    return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
+
+
+def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
+    """Print the post-mortem or the timeline of the newest drill."""
+    from scenarios.drill.postmortem import render_postmortem, render_timeline
+    from scenarios.drill.results import spec_for_reports
+    from tui.cli.drill.report import with_effects
+
+    if not drills:
+        document = "timeline" if timeline else "post-mortem"
+        raise UsageError(f"cannot write a {document}: there are no saved drills; start one with `faultline drill`")
+    newest = max(drills, key=lambda drill: drill.at_s)
+    render = render_timeline if timeline else render_postmortem
+    print(render(with_effects(newest), spec_for_reports(newest)), end="")
+
+
+def _print_csv(result_set: ResultSet) -> None:
+    from msgspec.structs import replace
+
+    from tui.cli.drill.comparison import format_csv, list_notes
+
+    named = tuple(replace(result, person=result.person or UNNAMED_TRAINEE) for result in result_set.results)
+    print(format_csv(replace(result_set, results=named)), end="")
+    for note in list_notes(result_set):
+        print_error(note.removeprefix("* "), GOOD)
+
+
+def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
+    from msgspec.structs import replace
+
+    from tui.cli.drill.report import format_drill_report
+
+    results = [replace(result, drill=_recompute_score(result.drill)) for result in result_set.results]
+    print_result(
+        _build_results_json(results),
+        lambda: "\n\n".join(format_drill_report(result.drill) for result in results) or _NO_DRILLS,
+        as_json=as_json,
+    )
+
+
+def _recompute_score(drill: SavedDrill) -> SavedDrill:
+    """Recompute a drill's score under the version of the scoring rules that it was run with.
+
+    Scoring needs the incident's spec. If the incident is not installed, keep the saved score.
+    """
+    from msgspec.structs import replace
+
+    from scenarios.drill.results import find_spec
+    from scenarios.drill.scoring import score_drill
+
+    spec = find_spec(drill)
+    if spec is None:
+        print_error(f"{drill.log.plan.slug} is not installed, so its saved score is shown and not recomputed", GOOD)
+        return drill
+    return replace(drill, score=score_drill(drill.log, spec.drill))
+
+
+# ---- the user's own drills ------------------------------------------------------------------------------------------
+
+
+def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
+    from scenarios.drill.practice import due_times_by_slug
+
+    when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
+    print_result(
+        {"drills": drills, "due": when},
+        lambda: "\n".join([_format_history(drills, when), *_describe_resumable_drills()]),
+        as_json=as_json,
+    )
+
+
+def _describe_resumable_drills() -> Iterable[str]:
+    """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
+    from scenarios.drill.resumable import list_resumable
+
+    for _, drill in list_resumable(drills_home()):
+        until = time.strftime("%H:%M", time.localtime(drill.resumable_until_s))
+        yield (
+            f"The drill with seed {drill.log.plan.seed} was disconnected. "
+            f"Resume it before {until} with `faultline drill --join`."
+        )
+
+
+def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
+    from scenarios.catalog import load_specs
+    from scenarios.drill.practice import due_times_by_slug, list_due_drills
+
+    now_s = time.time()
+    when = due_times_by_slug(drills)
+    due_drills = list_due_drills(load_specs(), drills, now_s)
+    due = {drill.log.plan.slug: _format_day(when[drill.log.plan.slug]) for drill in due_drills}
+    document = {"drills": due_drills, "due": due}
+    print_result(
+        document, lambda: _format_history(due_drills, due) if due_drills else _describe_next_due(when), as_json=as_json
+    )
+
+
+def _describe_next_due(due_s_by_slug: dict[str, float]) -> str:
+    if not due_s_by_slug:
+        return "No drills are due. Start your first drill with `faultline drill`."
+    slug = min(due_s_by_slug, key=lambda slug: due_s_by_slug[slug])
+    day = _format_day(due_s_by_slug[slug])
+    return f"No drills are due. The next is {slug} on {day}. Run `faultline drill` to try a new incident."
+
+
+def _format_history(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str]) -> str:
+    if not drills:
+        return _NO_DRILLS
+    lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d %H:%M")
+    if max(map(len, lines)) > output_width():  # too wide: drop the time of day
+        lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d")
+    return "\n".join([*lines, *_format_comparability_notes(drills), *_format_interruption_note(drills)])
+
+
+def _format_table(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str], date_format: str) -> list[str]:
+    """Format the drills as a table with a header row. `date_format` is the `strftime` format of the date column."""
+    cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
+    newest_rules = _newest_rules_version(drills)
+    for drill in drills:
+        at = time.strftime(date_format, time.localtime(drill.at_s))
+        plan = drill.log.plan
+        cells.append(
+            (
+                at,
+                mask_controls(plan.slug),
+                _format_points(drill, newest_rules),
+                str(plan.level),
+                str(plan.seed),
+                _format_recovery(drill),
+                due_text_by_slug.get(plan.slug, ""),
+            )
+        )
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    return [
+        "  ".join(f"{cell:{side}{width}}" for cell, side, width in zip(row, "<<>>><<", widths, strict=True)).rstrip()
+        for row in cells
+    ]
+
+
+def _format_day(at_s: float) -> str:
+    return time.strftime("%Y-%m-%d", time.localtime(at_s))
+
+
+def _format_points(drill: SavedDrill, newest_rules_version: int) -> str:
+    if drill.score.unscored_reason:
+        return "–"
+    return f"{drill.score.total}{'*' if _describe_incomparability(drill, newest_rules_version) else ''}"
+
+
+def _describe_incomparability(drill: SavedDrill, newest_rules_version: int) -> str:
+    """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
+    from scenarios.drill.comparison import exclusion_reason
+
+    if not drill.has_final_score:
+        return ""
+    is_older = drill.log.rules_version != newest_rules_version
+    return exclusion_reason(drill) or (
+        f"scored under earlier rules (version {drill.log.rules_version})" if is_older else ""
+    )
+
+
+def _newest_rules_version(drills: Iterable[SavedDrill]) -> int:
+    return max(drill.log.rules_version for drill in drills)
+
+
+def _format_comparability_notes(drills: Sequence[SavedDrill]) -> list[str]:
+    newest_rules = _newest_rules_version(drills)
+    caveats = dict.fromkeys(_describe_incomparability(drill, newest_rules) for drill in drills)
+    return [wrap_labelled(f"* not comparable with other scores: {mask_controls(text)}") for text in caveats if text]
+
+
+def _format_interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
+    causes = dict.fromkeys(
+        mask_controls(drill.stop_reason) or "the terminal closed or the host went down"
+        for drill in drills
+        if not drill.ended
+    )
+    return [f"interrupted: {cause}; `faultline drills --score` shows the partial score" for cause in causes]
+
+
+def _format_recovery(drill: SavedDrill) -> str:
+    if not drill.ended:
+        return "interrupted"
+    return (
+        f"in {drill.score.times.recover_s:g} s"
+        if drill.score.recovered and drill.score.times.recover_s is not None
+        else "no"
+    )

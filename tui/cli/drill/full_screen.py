@@ -1,0 +1,66 @@
+"""Runs a drill in the full-screen on-call console, the default interface of `faultline drill`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from typing import TYPE_CHECKING
+
+from tui.cli.drill.output import is_terminal_lost
+from tui.cli.incident.options import print_progress
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.user_paths import drills_home
+
+if TYPE_CHECKING:
+    from tui.modes.drill.run import DrillOptions, DrillRun
+    from tui.state import UiState
+
+
+def supports_full_screen() -> bool:
+    from tui.cli.dashboard import DUMB_TERMINALS
+
+    return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
+
+
+def run_full_screen_drill(options: DrillOptions) -> bool:
+    """Run drills in the full-screen console. Return True if a signal or a lost terminal ended the console."""
+    from tui.cli.dashboard import require_terminal
+    from tui.modes.drill.run import DrillRun
+    from tui.modes.drill.state import CONSOLE_SCREEN
+    from tui.state import UiState
+
+    require_terminal()
+    drill = DrillRun(options)
+    ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
+    interrupted = asyncio.run(_run_app(drill, ui, options.theme))
+    if drill.last_saved is None and not interrupted:
+        print_progress("drill not scored: you quit before it finished")
+    return interrupted
+
+
+async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
+    """Run the Textual app. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
+    from cluster.session.idle import IdleSession
+    from cluster.telemetry.view import EMPTY
+    from scenarios.drill.resumable import list_resumable
+    from tui.app import DashboardOptions, FaultlineApp
+    from tui.cli.dashboard import build_app, run_app
+    from tui.modes.drill.handle import open_sole_handle
+    from tui.modes.drill.mode import DrillMode
+
+    def begin(app: FaultlineApp) -> None:
+        app.context.controller_for_class(DrillMode).enter()
+        if list_resumable(drills_home()):
+            app.show_toast(
+                with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`.")
+            )
+
+    session = IdleSession()
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([DrillMode(open_sole_handle(drill))], begin))
+    interrupted = True
+    try:
+        interrupted = bool(await run_app(app, session)) or is_terminal_lost()
+        return interrupted
+    finally:
+        await drill.close(keep_checkpoint=interrupted)

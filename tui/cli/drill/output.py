@@ -1,0 +1,138 @@
+"""Writes the result of `faultline drill` to the `--out` file, and keeps standard output clean for `--json`.
+
+The *console* is the drill's interactive screen, and the *debrief* is the review that it shows when a drill ends.
+
+Invariants:
+- An unwritable `--out` file is rejected before the drill starts.
+- Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.text.escaping import escape_controls
+from cluster.text.output_files import write_atomically
+
+if TYPE_CHECKING:
+    from scenarios.drill.saved_drill import SavedDrill
+
+_STDIN_DESCRIPTOR = 0
+_STDOUT_DESCRIPTOR = 1
+
+
+class ResultSink:
+    """Receives each finished drill, and writes it to the `--out` file if there is one.
+
+    Attributes:
+        latest: The drill that finished last.
+        absolute_path: The `--out` file, or "".
+        notices: Messages that name the files written, to print once the console has closed.
+        errors: An error message for each write that failed.
+    """
+
+    def __init__(self, file: str | None) -> None:
+        """Raise `UsageError` if `file` cannot be written. Nothing is created or changed."""
+        if file in ("", "-"):
+            raise UsageError(f"--out: expected a file name, not {file!r}; use --json to print the result")
+        self._file = file
+        self.latest: SavedDrill | None = None
+        self.absolute_path = str(Path(file).absolute()) if file else ""
+        self.notices: list[str] = []
+        self.errors: list[str] = []
+        try:
+            if file:
+                _check_writable(file)
+        except OSError as error:
+            raise UsageError(f"--out: cannot write {file}: {error.strerror}; choose another path") from None
+
+    def add(self, drill: SavedDrill) -> None:
+        """Accept a result. A failed write is recorded in `errors`, so that the debrief is still shown."""
+        from tui.cli.drill.report import build_drill_json
+
+        self.latest = drill
+        if not self._file:
+            return
+        path = Path(self.absolute_path)
+        document = msgspec.json.format(msgspec.json.encode(build_drill_json(drill)), indent=1).decode()
+        try:
+            if path.is_file() and path.stat().st_size:
+                self.notices.append(f"the previous content of {self._file} is now in {_back_up_file(path).name}")
+            write_atomically(path, f"{escape_controls(document)}\n".encode(errors="backslashreplace"))
+        except OSError as error:
+            self.errors.append(
+                f"cannot write {self._file}: {error.strerror}; export your drills with `faultline drills --json`"
+            )
+        else:
+            self.notices.append(f"result written to {self._file}")
+
+
+def _check_writable(file: str) -> None:
+    """Raise `OSError` or `UsageError` unless `write_atomically` can write the file."""
+    path = Path(file)
+    if path.is_dir() or file.endswith(os.sep):
+        raise OSError(errno.EISDIR, os.strerror(errno.EISDIR))
+    if path.exists() and not os.access(path, os.W_OK):
+        raise OSError(errno.EACCES, os.strerror(errno.EACCES))
+    if path.exists() and not path.is_file():  # a pipe or a device
+        return
+    if path.exists() and os.path.samestat(path.stat(), os.fstat(_STDOUT_DESCRIPTOR)):
+        raise UsageError(f"--out: {file} is also standard output; use --json to print the result")
+    target = Path(os.path.realpath(path))
+    with tempfile.NamedTemporaryFile(dir=target.parent, prefix=f".{target.name}."):
+        pass
+
+
+def _back_up_file(path: Path) -> Path:
+    """Copy a file to the first free name such as `ann.1.json`, and return that path."""
+    names = (path.with_name(f"{path.stem}.{number}{path.suffix}") for number in count(1))
+    backup = next(name for name in names if not os.path.lexists(name))
+    shutil.copy2(path, backup)
+    return backup
+
+
+def is_background_job() -> bool:
+    """Return whether this process is a background job of the shell, so that reading the terminal would stop it."""
+    try:
+        return os.tcgetpgrp(_STDIN_DESCRIPTOR) != os.getpgrp()
+    except OSError:  # not the controlling terminal, so job control does not apply
+        return False
+
+
+@contextmanager
+def stdout_on_terminal() -> Iterator[None]:
+    """Temporarily redirect standard output to the terminal that standard input reads from.
+
+    With `drill --json > FILE`, the trainee then sees the console, and FILE receives only the JSON result.
+    """
+    try:
+        terminal = os.open(os.ttyname(_STDIN_DESCRIPTOR), os.O_RDWR | os.O_NOCTTY)
+    except OSError:  # after `su`, the device belongs to another user
+        terminal = os.dup(_STDIN_DESCRIPTOR)
+    sys.stdout.flush()
+    original = os.dup(_STDOUT_DESCRIPTOR)
+    os.dup2(terminal, _STDOUT_DESCRIPTOR)
+    os.close(terminal)
+    try:
+        yield
+    finally:
+        sys.stdout.flush()
+        os.dup2(original, _STDOUT_DESCRIPTOR)
+        os.close(original)
+
+
+def is_terminal_lost() -> bool:
+    """Return whether the terminal of an interactive drill was lost, as when ssh disconnects or the window closes."""
+    return not sys.stdin.isatty()

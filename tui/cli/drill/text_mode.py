@@ -1,0 +1,131 @@
+"""Runs a drill as lines of text, either from a script or at a prompt (`faultline drill --script` and `--lines`)."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+import time
+from functools import partial
+from typing import TYPE_CHECKING
+
+import click
+
+from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
+from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
+from tui.cli.drill.output import is_terminal_lost
+from tui.cli.incident.options import print_progress
+
+if TYPE_CHECKING:
+    from scenarios.drill.actions import DrillAction
+    from scenarios.drill.log import DrillLog
+    from scenarios.drill.plan import Plan
+    from scenarios.drill.session import DrillSession
+    from tui.modes.drill.run import DrillOptions
+
+
+_STDIN_DESCRIPTOR = 0
+
+_GREETING = "You are on call. While you wait for a page, type `service` for an overview and `metrics` for the baseline."
+
+
+def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool) -> None:
+    """Run the drill without the full-screen console, pass the result to `options.on_finished`, and save it.
+
+    `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
+    """
+    from scenarios.drill.checkpoints import checkpointing
+    from scenarios.drill.factory import create_session
+    from scenarios.drill.history import save, score_and_save
+    from scenarios.drill.host_load import LoadProbes
+
+    spec = options.spec
+    checkpoint = options.checkpoint
+    began_s = time.monotonic()
+    title = "drill" if options.blind else spec.slug
+    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, maximum request batches: {len(plan.batches)}")
+    session = create_session(
+        spec,
+        plan,
+        actions,
+        options.runs_dir,
+        options.scale,
+        options.backends,
+        lambda text: _print_event(time.monotonic() - began_s, text),
+        options.blind,
+    )
+    session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
+    session.interactive = interactive
+    if checkpoint is not None:
+        session.restore(checkpoint)
+        began_s -= checkpoint.log.duration_s
+    with checkpointing(
+        options.history_dir,
+        session,
+        spec,
+        blind=options.blind,
+        resumed=checkpoint,
+        trainee=options.trainee,
+        result_file=options.result_file,
+    ):
+        log = asyncio.run(_run_session(session, options, plan, interactive=interactive))
+    drill = score_and_save(log, spec, None, blind=options.blind, trainee=options.trainee)
+    options.on_finished(drill)
+    if options.history_dir is not None:
+        save(options.history_dir, drill)
+
+
+async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
+    """Run the session and return its log. With `interactive`, also read commands from standard input."""
+    from cluster.core.errors import FaultlineError
+    from scenarios.drill.attach import serve_drill
+    from scenarios.drill.queries import HELP
+    from scenarios.drill.text_prompt import TextPrompt
+    from tui.cli.input_lines import InputWatcher
+    from tui.cli.wrapping import wrap_labelled
+
+    spec = options.spec
+    prompt = TextPrompt(session, spec, plan)
+
+    def on_input() -> None:
+        line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
+        word = line.strip().lower()
+        if not line or word in ("quit", "exit", "q"):
+            watcher.stop()
+            # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
+            os.kill(os.getpid(), signal.SIGTERM if is_terminal_lost() else signal.SIGINT)
+            return
+        try:
+            output = prompt.execute(line)
+        except FaultlineError as error:
+            output = [f"  {error}"]
+        for text in output:
+            print(wrap_labelled(text), flush=True)
+
+    watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
+    if interactive:
+        session.interactive = True
+        if spec.report.goal:
+            print(wrap_labelled(f"Service objective: {spec.report.goal}."))
+        print(wrap_labelled(_GREETING))
+        print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
+        if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
+            for alert in session.alerts[-1:]:
+                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")
+            print(f"  {session.progress}", flush=True)
+        watcher.start()
+    try:
+        async with serve_drill(session, spec, plan) as server, options.session_context(session):
+            log = await session.run()
+            server.end(f"drill finished; root cause: {plan.root_cause}")
+            return log
+    finally:
+        if interactive:
+            watcher.stop()
+
+
+def _print_event(at_s: float, text: str) -> None:
+    from tui.cli.wrapping import wrap_labelled
+
+    click.echo(wrap_labelled(f"{at_s:6.1f} s  {text}"), err=True)

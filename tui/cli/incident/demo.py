@@ -1,0 +1,256 @@
+"""`faultline demo`: present a playlist of incidents to an audience.
+
+Each incident has a broken and a fixed variant. To *rehearse* an incident is to run and record both variants in advance,
+without the UI (`tui.cli.incident.rehearsal`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from cluster.core.errors import UsageError
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
+from tui.cli.incident.options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.share_options import mirror_modes, reject_share, share_options
+
+if TYPE_CHECKING:
+    from scenarios.spec.model import IncidentSpec
+    from tui.state import UiState
+    from tui.web.settings import ShareSettings
+
+MINUTES_PER_INCIDENT = 4  # default presentation time per incident
+# In presentation order, from the simplest incident to the one with fifty processes.
+# True marks the incidents that are kept when time is short.
+PLAYLIST = {
+    "stale-lock-holder": True,
+    "gc-false-positive": True,
+    "split-brain-scheduler": False,
+    "election-storm": True,
+    "2pc-in-doubt": False,
+    "stale-config-read": False,
+    "rate-limit-bypass": True,
+    "pn-counter-oversell": False,
+    "ot-divergence": True,
+    "gossip-storm": True,
+}
+
+
+def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
+    """Parse `--only`, a list of incident names, numbers or paths, into slugs in the given order."""
+    if ctx.resilient_parsing:
+        return ()
+    from scenarios.catalog import resolve_incident
+
+    names = [text] if os.path.exists(text) else [name.strip() for name in text.split(",") if name.strip()]
+    if text and not names:
+        raise UsageError("--only: expected a comma-separated list of incidents")
+    return tuple(dict.fromkeys(map(resolve_incident, names)))
+
+
+@click.command("demo")
+@click.option("--list", "list_only", is_flag=True, help="Print the playlist and exit.")
+@click.option(
+    "--only",
+    default="",
+    metavar="SLUG,…",
+    callback=_parse_incidents,
+    shell_complete=complete_incident,
+    help="Present these incidents (names, numbers or paths), in this order.",
+)
+@click.option(
+    "--minutes",
+    type=click.IntRange(1, 600),
+    help=f"Fit the demo into this many minutes.  [default: {MINUTES_PER_INCIDENT} per incident]",
+)
+@click.option(
+    "--at",
+    "start_at",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Start at the Nth incident in the playlist.",
+)
+@click.option(
+    "--rehearse",
+    is_flag=True,
+    help="Run and record each incident without the UI, and report which incidents are ready to present.",
+)
+@click.option(
+    "--recorded", is_flag=True, help="Replay recorded runs (see --rehearse) instead of running the incidents."
+)
+@click.option("--theme", default="", help="Color theme: deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
+@RUNS_OPTION
+@share_options()
+def command(
+    list_only: bool,
+    only: tuple[str, ...],
+    minutes: int | None,
+    start_at: int,
+    rehearse: bool,
+    recorded: bool,
+    theme: str,
+    ascii_only: bool,
+    runs: str,
+    share: ShareSettings | None,
+) -> int:
+    """Present incidents to an audience.
+
+    Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the
+    current incident.
+    """
+    from tui.cli.dashboard import require_terminal
+    from tui.modes.demo.state import DemoState
+    from tui.state import UiState
+
+    slugs, incident_duration_s = build_playlist(only, minutes)
+    if start_at > len(slugs):
+        raise UsageError(f"--at {start_at} is out of range: the playlist ends at position {len(slugs)}")
+    if list_only or rehearse:
+        reject_share(share, "--list or --rehearse")
+    if list_only:
+        _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
+        return GOOD
+    if rehearse:
+        return _rehearse(slugs, ensure_runs_dir(runs))
+    if recorded:
+        _require_recorded_pairs(slugs, ensure_runs_dir(runs))
+    demo = DemoState(
+        slugs,
+        agenda_index=start_at - 1,
+        incident_duration_s=incident_duration_s,
+        remaining_s=incident_duration_s,
+        headlines=_load_headlines(slugs),
+        recorded_only=recorded,
+    )
+    require_terminal()
+    return asyncio.run(
+        _run_presentation(
+            UiState(screen="demo", ascii=ascii_only, has_lab=False).with_mode_state(demo),
+            ensure_runs_dir(runs),
+            theme,
+            share,
+        )
+    )
+
+
+def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
+    """Return the incidents to present and the number of seconds for each, from `--only` and `--minutes`."""
+    if only:
+        return tuple(only), (minutes or MINUTES_PER_INCIDENT * len(only)) * 60 // len(only)
+    playlist = PLAYLIST | dict.fromkeys(_usable_pack_slugs(), True)
+    if minutes is None:
+        return tuple(playlist), MINUTES_PER_INCIDENT * 60
+    fitting = max(1, minutes // MINUTES_PER_INCIDENT)
+    kept = sorted(playlist, key=lambda slug: not playlist[slug])[:fitting]
+    return tuple(slug for slug in playlist if slug in kept), minutes * 60 // len(kept)
+
+
+def _usable_pack_slugs() -> Iterator[str]:
+    """Yield the slug of each incident pack (an add-on incident) that can be loaded. Warn about the other packs."""
+    from scenarios.catalog import scan_packs
+
+    for entry in scan_packs()[0]:
+        try:
+            _load_spec(entry.row.slug)
+        except UsageError as error:
+            print_error(f"skipping {entry.row.slug}: {error}", USAGE)
+        else:
+            yield entry.row.slug
+
+
+def _load_spec(slug: str) -> IncidentSpec:
+    from scenarios.catalog import load_incident
+
+    return load_incident(slug).spec
+
+
+def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Path) -> None:
+    """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
+    from scenarios.records.outcome import variant_name
+    from scenarios.verdict.verdicts import last_good_pair, last_runs
+    from tui.modes.demo.panes.impact import recording_label
+
+    slugs = tuple(slugs)
+    missing = 0
+    for index, (slug, headline) in enumerate(zip(slugs, _load_headlines(slugs), strict=True)):
+        recorded_pair = last_good_pair(runs_dir, slug)
+        last = last_runs(runs_dir, slug)
+        verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
+        status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
+        minutes, seconds = divmod(index * incident_duration_s, 60)
+        print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
+        missing += recorded_pair is None
+    if missing:
+        print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
+
+
+def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
+    """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
+    from scenarios.catalog import command_argument, pack_directory
+    from tui.cli.incident.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
+
+    async def rehearse_all() -> dict[str, RehearsalResult]:
+        rehearsal = Rehearsal(runs_dir)
+        failing = {}
+        try:
+            for slug in slugs:
+                print_progress(f"{slug} …")
+                result = await rehearsal.rehearse(slug)
+                print(format_rehearsal(result, runs_dir), flush=True)
+                if not result.succeeded:
+                    failing[slug] = result
+        finally:
+            await rehearsal.close()
+        return failing
+
+    slugs = tuple(slugs)
+    failing = asyncio.run(rehearse_all())
+    if failing and len(failing) < len(slugs):
+        ready = ",".join(command_argument(slug) for slug in slugs if slug not in failing)
+        print(with_launcher_name(f"to skip the failed incidents: faultline demo --only {ready}"))
+    if any(result.crashed and pack_directory(slug) is not None for slug, result in failing.items()):
+        return ENVIRONMENT
+    return VIOLATION if failing else GOOD
+
+
+def _load_headlines(slugs: Iterable[str]) -> tuple[str, ...]:
+    """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
+    specs = [_load_spec(slug) for slug in slugs]
+    return tuple(
+        spec.demo.summary if spec.demo is not None else spec.report.goal or spec.scenario.title for spec in specs
+    )
+
+
+def _require_recorded_pairs(slugs: Iterable[str], runs_dir: Path) -> None:
+    """Raise an error unless every incident has recorded runs of its broken and its fixed variant."""
+    from scenarios.catalog import command_argument
+    from scenarios.verdict.verdicts import last_good_pair
+
+    if missing := [slug for slug in slugs if last_good_pair(runs_dir, slug) is None]:
+        only = ",".join(map(command_argument, missing))
+        raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
+
+
+async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: ShareSettings | None) -> int:
+    from cluster.session.idle import IdleSession
+    from cluster.telemetry.view import EMPTY
+    from tui.app import DashboardOptions
+    from tui.cli.dashboard import build_app, run_app
+    from tui.modes.demo.mode import DemoMode
+    from tui.modes.incidents.mode import IncidentsMode
+
+    session = IdleSession()
+    async with mirror_modes(share) as modes:
+        options = DashboardOptions(
+            [IncidentsMode(runs_dir), *modes], lambda app: app.context.controller_for_class(DemoMode).enter()
+        )
+        app = build_app(session, EMPTY, ui, theme, options)
+        return INTERRUPTED if await run_app(app, session) else GOOD

@@ -1,0 +1,35 @@
+"""`faultline verify RUN_DIR`: recompute the verdict of a finished incident run from the records in its directory."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from tui.cli.incident.options import JSON_OPTION, exit_code, print_result
+from tui.cli.wrapping import wrap_report
+
+
+@click.command("verify")
+@click.argument("run_dir", type=click.Path(path_type=Path))
+@click.option(
+    "--incident",
+    default="",
+    metavar="DIR",
+    type=click.Path(),
+    help="The incident's directory, if the incident is neither built in nor configured.",
+)
+@JSON_OPTION
+def command(run_dir: Path, incident: str, as_json: bool) -> int:
+    """Verify a finished incident run against its raw records.
+
+    The verdict is ERROR if a record was changed, removed or reordered.
+    """
+    from cluster.processes.rundir import absolute_path
+    from scenarios.catalog import resolve_incident
+    from scenarios.verdict.run_summary import format_run
+    from scenarios.verdict.verdicts import verify
+
+    outcome = verify(absolute_path(run_dir), resolve_incident(incident) if incident else "")
+    print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
+    return exit_code(outcome.verdict)

@@ -1,0 +1,1 @@
+"""The commands that start, attach to or replay a lab."""

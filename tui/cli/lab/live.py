@@ -1,0 +1,317 @@
+"""`faultline live`: start a cluster with the dashboard, the line-based client or a headless script."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from cluster.commands.script import ScriptLine, parse_script_lines
+from cluster.commands.targets import ROLES
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
+from cluster.commands.tuning import TuningChange
+from cluster.commands.verbs import VERBS
+from cluster.commands.verbs.scripting import NODE_STATES
+from cluster.core.errors import UsageError
+from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
+from cluster.telemetry.specs import SEED_MAX, LabSpec
+from cluster.text.input_files import read_script
+from tui.cli.bug_list import list_bugs_if_requested
+from tui.cli.exits import GOOD, print_error
+from tui.cli.lab.damaged_log import describe_log_damage
+from tui.cli.metrics_option import METRICS_OPTION
+from tui.cli.share_options import reject_share, share_options
+from tui.cli.wrapping import wrap_words
+from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
+
+if TYPE_CHECKING:
+    from tui.web.settings import ShareSettings
+
+_NO_BREAK = "\0"  # placeholder for a non-breaking space
+
+
+def _format_command_list() -> str:
+    """List the script commands by group, for the help text.
+
+    Only the first usage form of each command is shown, except for `every` and `expect`, which show all forms.
+    """
+    groups: dict[str, list[str]] = {}
+    for verb in VERBS:
+        forms = verb.usage.split(" · ")
+        groups.setdefault(verb.group, []).extend(forms if verb.verb in ("every", "expect") else forms[:1])
+    lines: list[str] = []
+    for group, forms in groups.items():
+        text = " · ".join(form.replace(" ", _NO_BREAK) for form in forms)
+        lines += wrap_words(text, 76, first_prefix=f"  {group:<10}", next_prefix=" " * 12, split_long=True)
+    return "\n".join(lines).replace(_NO_BREAK, " ")
+
+
+def _format_tunable_parameters() -> str:
+    return "\n".join(f"  {field.name:<18}{field.valid_values}" for field in TUNABLE_PARAMETERS.values())
+
+
+EPILOG = f"""\b
+Examples:
+  faultline live -n 7 --profile lan
+  faultline live --record run.flt --script faults.txt
+  faultline live --headless --json --script - <<< 'at 3 crash leader'
+  faultline live --break ack_before_fsync   inject a protocol bug
+  faultline live --set detector=timeout --set timeout=2s
+
+A script has one command per line. Time 0 is when all nodes are up and a leader is elected:
+
+\b
+  at 3.0 pause leader 2s
+  at 6   partition leader,followers.1 | rest for 3s
+  at 6   expect leader within 2s   # exit code 1 if not met
+  every 5s pause any 1s            # until `heal` or the end of the run
+
+\b
+Commands (the same as on the dashboard's command line):
+{_format_command_list()}
+
+A target T is a node (n2), a list (n2,n3), a role, or one member of a role (followers.1).
+Roles are resolved when the line runs: {", ".join(ROLES)}.
+
+Node states for `expect`: {", ".join(NODE_STATES)}.
+
+Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and other faults after 10 min.
+`heal` ends all faults.
+
+`tune` changes gossip and failure detection on running nodes, and `--set` does so at startup. `undo` and `reset` revert
+these changes; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
+
+\b
+{_format_tunable_parameters()}
+
+The report lists the outcome of every line, and every unexpected process exit with its cause. An unexpected node
+crash counts as a violation. A process that is killed externally does not affect the verdict.
+
+\b
+Exit codes:
+  0  passed
+  1  violation or missed expectation
+  2  usage error
+  3  a check is inconclusive, or a script line never succeeded
+  4  environment failure
+"""
+
+
+def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from cluster.commands.settings import bug_settings
+
+    return [name for name in sorted(bug_settings()) if name.startswith(incomplete)]
+
+
+@click.command("live", epilog=EPILOG)
+@click.option(
+    "-n",
+    "--nodes",
+    type=click.IntRange(1, NODES_MAX),
+    help="Number of nodes.  [default: 5, or the number stored in --data]",
+)
+@click.option("--voters", type=click.IntRange(1, NODES_MAX), help="Number of voting nodes.  [default: min(nodes, 5)]")
+@click.option(
+    "--profile",
+    default="demo",
+    show_default=True,
+    metavar="demo|lan|wan",
+    help="Timing profile (heartbeats and timeouts).",
+)
+@click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices.  [default: random]")
+@click.option(
+    "--rate",
+    type=OperationsPerSecond(0, 100_000),
+    default=40.0,
+    show_default=True,
+    help="Client operations per second.",
+)
+@click.option(
+    "--break",
+    "--bug",
+    "bugs",
+    multiple=True,
+    metavar="BUG",
+    shell_complete=_complete_bug_names,
+    callback=list_bugs_if_requested,
+    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
+)
+@set_option
+@click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
+@click.option(
+    "--messages", is_flag=True, help="Enable message tracing at startup, for the message timeline and --record."
+)
+@click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
+@click.option(
+    "--data",
+    type=click.Path(file_okay=False),
+    default="",
+    help="Directory for node data, which is reused on the next start.",
+)
+@click.option(
+    "--damaged",
+    is_flag=True,
+    help="Start from the readable part of damaged logs in --data, and report the lost entries.",
+)
+@click.option(
+    "--port",
+    "base_port",
+    type=click.IntRange(1024, 65_000),
+    help="Port of the first node; the others use consecutive ports.",
+)
+@click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")
+@click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
+@click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
+@click.option(
+    "--for",
+    "for_us",
+    type=Duration(),
+    default=None,
+    help="Length of a headless run.  [default: 10s, or until 3s after the script ends]",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
+@METRICS_OPTION
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@share_options()
+def command(
+    nodes: int | None,
+    voters: int | None,
+    profile: str,
+    seed: int | None,
+    rate: float,
+    bugs: tuple[str, ...],
+    tuning: tuple[TuningChange, ...],
+    record: str,
+    messages: bool,
+    script: str,
+    data: str,
+    damaged: bool,
+    base_port: int | None,
+    keep: bool,
+    headless: bool,
+    lines: bool,
+    for_us: Micros | None,
+    as_json: bool,
+    theme: str,
+    ascii_only: bool,
+    share: ShareSettings | None,
+) -> int:
+    """Start a cluster and its dashboard.
+
+    With --headless, run a script and print a report instead.
+    """
+    from tui.cli.dashboard import is_dumb_terminal
+    from tui.cli.lab.dashboard import start_and_show_lab
+
+    lines = lines or (not headless and is_dumb_terminal())
+    is_script_optional = not script
+    if lines and not sys.stdin.isatty():  # piped input is a script
+        headless = True
+        script = script or "-"
+    _check_output_options(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
+    if headless or lines:
+        reject_share(share, "--headless or --lines")
+    if damaged and not data:
+        raise UsageError("--damaged requires --data")
+    if messages and not record and (headless or lines):
+        raise UsageError("--messages requires --record when used with --headless or --lines")
+    from cluster.commands.settings import bug_settings
+    from cluster.session.journal import check_recording_path
+    from cluster.supervisor.data_dir import apply_stored_membership
+    from cluster.supervisor.profiles import PROFILES, check_spec, nodes_of
+
+    spec = LabSpec(
+        nodes=nodes or 0,
+        voters=voters or 0,
+        seed=seed,
+        profile=corrected_spelling(profile, PROFILES),
+        injected_bugs=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
+        keep=keep,
+        record=record,
+        tracing=messages,
+        data_dir=data,
+        base_port=base_port or 0,
+        workload_rate=rate,
+        tuning=tuning,
+    )
+    check_spec(spec := apply_stored_membership(spec))
+    if record:
+        check_recording_path(record)
+    steps = _load_script(script, nodes_of(spec), optional=is_script_optional)
+    _check_data_dir(data, nodes_of(spec), damaged=damaged)
+    if headless:
+        from tui.cli.lab.headless import run_headless
+
+        return run_headless(spec, steps, headless_duration_us(for_us, steps), as_json=as_json, lines=lines)
+    if lines:
+        from tui.cli.lab.lines import run_line_client
+
+        return run_line_client(spec, steps)
+    return start_and_show_lab(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
+
+
+def _check_output_options(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:
+    """Raise `UsageError` if the output options conflict."""
+    if not headless and (as_json or for_us is not None):
+        raise UsageError("--for and --json require --headless")
+    if lines and as_json:
+        raise UsageError("--json cannot be combined with --lines")
+
+
+def _check_data_dir(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> None:
+    """Inspect the existing node data in `--data`: repair damaged logs if requested, and warn about missing ones."""
+    if damaged:
+        _repair_damaged_logs(Path(data), nodes)
+    if data:
+        _warn_about_missing_logs(Path(data), nodes)
+
+
+def _repair_damaged_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
+    """Replace each damaged log with its readable part, and report what is lost."""
+    from cluster.node.log_repair import repair_log
+
+    for node in nodes:
+        if (data / node).exists():
+            found, kept = repair_log(data / node)
+            for line in describe_log_damage(found.damage, found.recovered_log.last[0], found.last_seen):
+                print_error(f"{node}: {line}", GOOD)
+            if kept is not None:
+                print_error(f"{node}: the damaged files were saved in {kept}", GOOD)
+
+
+def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
+    """Warn about each node that has no log. Such a node has forgotten its votes, and may vote twice in one term.
+
+    There is no warning if no node has a log: either the lab is new, or the checkers will report the data loss.
+    """
+    from cluster.node.segments import has_log
+
+    emptied = [node for node in nodes if not has_log(data / node)]
+    for node in emptied if len(emptied) < len(nodes) else ():
+        print_error(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
+
+
+def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
+    """Return the length of a headless run. Raise `UsageError` if `--for` is too short for the script `steps`."""
+    from cluster.telemetry.script.schedule import default_run_length_us, first_result_due_us
+
+    if for_us is None:
+        return default_run_length_us(steps)
+    last = max(steps, key=first_result_due_us, default=None)
+    if last is not None and (last_us := first_result_due_us(last)) > for_us:
+        what = f"a line at {last.at_us / SECOND:g} s" + (
+            f" with a deadline at {last_us / SECOND:g} s" if last_us > last.at_us else ""
+        )
+        raise UsageError(f"the script has {what}, but the run ends at {for_us / SECOND:g} s: increase --for")
+    return for_us
+
+
+def _load_script(path: str, nodes: tuple[NodeId, ...], *, optional: bool = False) -> list[ScriptLine]:
+    """Read the script. With `optional` (no `--script` was given), empty standard input means no script."""
+    if not path:
+        return []
+    name, text = read_script(path)
+    return [] if optional and not text else parse_script_lines(text, name, nodes)

@@ -1,0 +1,178 @@
+"""`faultline replay FILE`: show a past run in the dashboard.
+
+FILE is a recording, the directory of an incident run, or a *repro*: a file that `faultline sim` saves so that a
+simulated run can be repeated.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND
+from cluster.telemetry.skips import INCOMPLETE_FILE
+from cluster.text.input_files import read_input, starts_with
+from cluster.text.plaintext import TextDecodeError, decode_text
+from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
+from tui.cli.script_report import print_warnings
+from tui.cli.share_options import reject_share, share_options
+
+if TYPE_CHECKING:
+    from cluster.session.playback import Playback
+    from cluster.telemetry.view import ClusterView
+    from tui.web.settings import ShareSettings
+
+
+@click.command("replay")
+@click.argument("file", type=click.Path())
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@click.option("--chapters", is_flag=True, help="List the chapters (faults and other key events) and exit.")
+@click.option(
+    "--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays."
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the chapter list as JSON. Requires --chapters.")
+@share_options()
+def command(
+    file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool, as_json: bool, share: ShareSettings | None
+) -> int:
+    """Replay a recording, or a repro file saved by `sim`.
+
+    If FILE is the directory of an incident run, the final state of that run is shown.
+
+    \b
+    Keys:
+      space               play or pause
+      n, N                next or previous chapter
+      left, right         previous or next event
+      shift+left, right   back or forward one second
+    """
+    if as_json and not chapters:
+        raise UsageError("--json requires --chapters (to get all events as JSON, use faultline export)")
+    if chapters:
+        reject_share(share, "--chapters")
+        return _list_chapters(file, as_json)
+    if Path(file).is_dir():
+        from tui.cli.incident.watch import show_finished_run
+
+        return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only, share=share)
+    from tui.cli.dashboard import is_dumb_terminal, require_terminal
+    from tui.cli.lab.dashboard import show_recording
+    from tui.state import StatusText, UiState
+
+    if lines or is_dumb_terminal():
+        reject_share(share, "--lines")
+        return _print_as_text(file)
+    playback = open_playback(file)
+    require_terminal()
+    warnings = playback.recording.list_warnings()
+    print_warnings(warnings)
+    ui = UiState(
+        mode="REPLAY",
+        observer=True,
+        paused=True,
+        ascii=ascii_only,
+        status=StatusText(warnings[0].text.removeprefix(f"{file}: ") if warnings else ""),
+    )
+    return show_recording(playback, playback.initial, ui, theme, share)
+
+
+def _print_as_text(file: str) -> int:
+    """Print the recording in the plain-text format of `faultline live --lines`, with a time before each line."""
+    from cluster.telemetry.events import CommandDone
+    from cluster.telemetry.fold import fold
+    from cluster.telemetry.view import EMPTY
+    from cluster.text.plaintext import mask_controls
+    from tui.cli.lab.announcer import Announcer, describe_command_results
+    from tui.cli.lab.lines import print_verdict
+    from tui.modes.lab.panes.plain_text import spell_out_symbols
+    from tui.widgets.drawing.spans import duration
+
+    playback = open_playback(file)
+    warnings = playback.recording.list_warnings()
+    print_warnings(warning for warning in warnings if warning.code == INCOMPLETE_FILE)
+    view = EMPTY
+    announcer = Announcer()
+    with closing(playback.recording) as recording:
+        for number in range(recording.event_count):
+            event = recording.event(number)
+            view = fold(view, event)
+            lines = announcer.poll(view, view.latest_event_us)
+            if isinstance(event, CommandDone) and not event.ok:
+                lines += describe_command_results([event], event.client_name)
+            for line in lines:
+                print(mask_controls(f"{spell_out_symbols(duration(view.now_us - recording.began_us))}: {line}"))
+    print_verdict(*_derive_recorded_verdict(view, is_complete=recording.is_complete), warnings)
+    return 0
+
+
+def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[int, str]:
+    """Return the exit code that the recorded checks stand for, and the reason."""
+    from cluster.telemetry.check_names import display_check
+
+    for state, code in (("violated", VIOLATION), ("unknown", UNKNOWN)):
+        if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
+            return code, ", ".join(names)
+    if not is_complete:
+        return UNKNOWN, "the recording is incomplete"
+    if view.traffic.result is not None and view.traffic.result.vacuous_reason:
+        return UNKNOWN, view.traffic.result.vacuous_reason
+    return (GOOD, "no recorded check failed") if view.checks else (UNKNOWN, "the recording has no check results")
+
+
+def _list_chapters(file: str, as_json: bool) -> int:
+    """Print the chapters, numbered as on the dashboard's timeline."""
+    from cluster.telemetry.server_names import name_servers
+    from tui.cli.incident.options import print_result
+    from tui.widgets.drawing.spans import format_clock
+
+    if Path(file).is_dir():
+        raise UsageError(f"{file} is a directory: --chapters needs a recording")
+    playback = open_playback(file)
+    with closing(playback.recording) as recording:
+        outline = recording.outline
+        length_us = playback.length_us
+    document = {
+        "length_s": length_us / SECOND,
+        "note": playback.damage_warning,
+        "warnings": msgspec.to_builtins(recording.list_warnings()),
+        "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
+    }
+    lines = [
+        f"{number:>3}  {format_clock(chapter.at_us, 0)}  {name_servers(playback.initial, chapter.text)}"
+        for number, chapter in enumerate(outline.chapters, 1)
+    ]
+    if outline.is_uneventful:
+        lines.append("no faults or other events in this recording")
+    print_result(document, lambda: "\n".join(lines), as_json=as_json)
+    if not as_json:
+        print_warnings(recording.list_warnings())
+    return 0
+
+
+def open_playback(file: str) -> Playback:
+    """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
+    from cluster.session.playback import Playback
+    from cluster.session.recording_format import HEADER_PREFIX
+    from cluster.sim.repro import REPRO_BYTES_MAX, decode_repro
+    from tui.cli.debug.repro_files import open_as_recording
+
+    data = b"" if starts_with(file, HEADER_PREFIX) else read_input(file, REPRO_BYTES_MAX)
+    return (
+        Playback(open_as_recording(decode_repro(data, file), file))
+        if _looks_like_json_object(data)
+        else Playback.open(file)
+    )
+
+
+def _looks_like_json_object(data: bytes) -> bool:
+    """Return whether the data looks like a JSON object, in any supported text encoding."""
+    try:
+        return decode_text(data).lstrip().startswith("{")
+    except TextDecodeError:
+        return False

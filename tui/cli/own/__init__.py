@@ -1,0 +1,1 @@
+"""The commands that test a user's own nodes or servers."""

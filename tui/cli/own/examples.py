@@ -1,0 +1,128 @@
+"""`faultline examples [DIR]`: list the examples for `faultline own`, or copy them for editing.
+
+Invariant: no existing file is overwritten.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from pathlib import Path
+from typing import NamedTuple
+
+import click
+
+import cluster
+from cluster.core.errors import UsageError
+from cluster.processes.rundir import absolute_path, require_utf8
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD
+from tui.cli.incident.options import JSON_OPTION, print_result
+
+EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
+
+
+class Example(NamedTuple):
+    """An example file.
+
+    `options` holds the options with which `faultline own` runs the file. It is None if the file is a library that other
+    examples import.
+    """
+
+    name: str
+    description: str
+    options: str | None = None
+
+
+EXAMPLES = (
+    Example("echo.py", "The smallest node", "-w echo -n 1"),
+    Example("unique_ids.py", "Unique IDs without coordination", "-w unique-ids -n 3"),
+    Example("gossip.py", "Broadcast with retries (disable: -- --no-retry)", "-w broadcast --nemesis partition"),
+    Example("buggy_broadcast.py", "Broadcast with the bug that the tutorial fixes", "-w broadcast --nemesis partition"),
+    Example("counter.py", "A counter on the seq-kv service", "-w g-counter -n 3"),
+    Example("raft.py", "Raft key-value store (inject a bug: -- --ack-bug)", "-w lin-kv --nemesis partition"),
+    Example("node.py", "Library for the Python nodes"),
+    Example("echo.mjs", "The smallest node in JavaScript (needs Node.js)", "-w echo -n 1"),
+    Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
+    Example("node.mjs", "Library for the JavaScript nodes"),
+    Example("etcd.toml", "Server file for a three-member etcd cluster (needs etcd)", ""),
+    Example("redis.toml", "Server file for Redis with Sentinel (needs redis-server)", ""),
+)
+
+
+@click.command("examples")
+@click.argument("directory", metavar="[DIR]", type=click.Path(), required=False)
+@JSON_OPTION
+def command(directory: str | None, as_json: bool) -> int:
+    """List the example nodes and server files for `faultline own`, or copy them to DIR.
+
+    Existing files are never overwritten. For a tutorial, see docs/own-tutorial.md or docs/servers.md.
+    """
+    if directory is None:
+        _print_list(as_json)
+    elif directory:
+        _copy_and_print(Path(os.path.expanduser(directory)), as_json)
+    else:
+        raise UsageError("DIR is empty: pass a destination directory, such as ./nodes")
+    return GOOD
+
+
+def _print_list(as_json: bool) -> None:
+    width = max(len(example.name) for example in EXAMPLES)
+    lines = [f"{example.name:<{width}}  {example.description}" for example in EXAMPLES]
+    lines += ["", "To copy the examples and see how to run them: faultline examples DIR"]
+    document = {"examples": [{"name": example.name, "description": example.description} for example in EXAMPLES]}
+    print_result(document, lambda: "\n".join(lines), as_json=as_json)
+
+
+def _copy_and_print(directory: Path, as_json: bool) -> None:
+    resolved = Path(os.path.realpath(absolute_path(directory)))
+    require_utf8(resolved)
+    copied = copy_examples(directory)
+    lines = [f"Copied {len(copied)} of {len(EXAMPLES)} files to {shlex.quote(str(directory))}.", ""]
+    entries = []
+    for example in EXAMPLES:
+        run = _format_command(example, directory)
+        is_copied = example.name in copied
+        lines.append(f"{example.name}: {example.description if is_copied else 'already exists, not overwritten'}")
+        if run:
+            lines.append(f"  {run}")
+        entries.append({"name": example.name, "description": example.description, "copied": is_copied, "command": run})
+    document = {"path": str(resolved), "examples": entries}
+    print_result(document, lambda: "\n".join(map(mask_controls, lines)), as_json=as_json)
+
+
+def _format_command(example: Example, directory: Path) -> str | None:
+    if example.options is None:
+        return None
+    # The prefix keeps a name that starts with a dash from being parsed as an option.
+    program = os.path.join(".", directory / example.name)
+    return f"faultline own {shlex.quote(program)} {example.options}".rstrip()
+
+
+def copy_examples(directory: Path) -> list[str]:
+    """Copy the examples that `directory` does not have yet, and return their names."""
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+    except (FileExistsError, NotADirectoryError):
+        raise UsageError(f"{directory} or one of its parents is not a directory; choose another path") from None
+    return [
+        example.name for example in EXAMPLES if _copy_new_file(EXAMPLES_DIR / example.name, directory / example.name)
+    ]
+
+
+def _copy_new_file(source: Path, target: Path) -> bool:
+    """Copy a file unless the target exists. Make a copied script executable, even if the source is not."""
+    content = source.read_bytes()
+    mode = 0o777 if content.startswith(b"#!") else 0o666
+    try:
+        descriptor = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+    except FileExistsError:
+        return False
+    try:
+        with open(descriptor, "wb") as file:
+            file.write(content)
+    except OSError:
+        target.unlink()  # the next run would keep a truncated copy
+        raise
+    return True

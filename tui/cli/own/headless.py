@@ -1,0 +1,195 @@
+"""`faultline own --headless`: run user-supplied nodes without the dashboard, and print a report."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND, Micros
+from cluster.session.live import LiveSession, LostSupervisor
+from cluster.telemetry.events import Event
+from cluster.telemetry.report import Reporter
+from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.script.verdict import RunVerdict
+from cluster.telemetry.specs import SEED_MAX, LabSpec
+from cluster.telemetry.traffic import (
+    MESSAGE_DELIVERED,
+    PHASE_FAILED,
+    PHASE_FINISHED,
+    PHASE_RUNNING,
+    PHASE_STARTING,
+    MessagesLogged,
+    StderrLogged,
+)
+from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, INTERRUPTED, print_error
+from tui.cli.lab.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
+from tui.cli.metrics_option import export_lab_metrics
+from tui.cli.own.headless_report import format_client_addresses, format_own_report
+from tui.cli.own.options import create_log_dir
+from tui.cli.script_player import Steps, run_script
+
+
+class OutputOptions(NamedTuple):
+    """The format of the report, and what to print to standard error during the run."""
+
+    as_json: bool = False
+    log_stderr: bool = False
+    log_send: bool = False
+    log_receive: bool = False
+
+
+def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
+    """Run the lab up to `runs_max` times, until one run does not pass. Print the reports and return the exit code.
+
+    `steps` is the user's script: the commands to execute in each run, with their times. With `output.as_json`, only the
+    last report is printed.
+    """
+    assert spec.user_nodes is not None
+    document: dict[str, Any] = {}
+    for number in range(runs_max):
+        seed = None if spec.seed is None else (spec.seed + number) % (SEED_MAX + 1)
+        run_spec = replace(spec, seed=seed, user_nodes=replace(spec.user_nodes, log_dir=create_log_dir()))
+        run = asyncio.run(run_once(run_spec, steps, duration_us, output))
+        verdict = run.derive_verdict()
+        document = build_user_node_report(
+            run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code)
+        )
+        document["runs"] = number + 1
+        if not output.as_json and run.reporter.view.traffic.started_us:
+            print(("\n" if number else "") + format_own_report(document, spec.record), flush=True)
+        _print_notices(run, verdict)
+        if document["exit_code"] != GOOD:
+            break
+    if output.as_json:
+        print(json.dumps(document, ensure_ascii=False))
+    return int(document["exit_code"])
+
+
+def _print_notices(run: OwnRun, verdict: RunVerdict) -> None:
+    view = run.reporter.view
+    for write_error in run.reporter.write_errors:
+        print_error(write_error, GOOD)
+    if view.kept and not view.closed and view.lab is not None:
+        print_error(
+            f"the lab is still running; to attach: faultline attach {view.lab.run} (add --stop to stop it)", GOOD
+        )
+    if verdict.reason and not run.is_interrupted:
+        print_error(verdict.reason.replace("\n", " "), verdict.code)
+
+
+async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: OutputOptions) -> OwnRun:
+    """Start a lab, run it to its end, and close it."""
+    interrupt = asyncio.Event()
+    stop_on_signals(interrupt)
+    session = await LiveSession.open(spec)
+    run = OwnRun(session, steps, output)
+    export_lab_metrics(lambda: run.reporter.view)
+    async with asyncio.TaskGroup() as tasks:
+        receiver = tasks.create_task(run.receive_events())
+        scenario = tasks.create_task(run.run_scenario(duration_us))
+        waits = [tasks.create_task(interrupt.wait()), tasks.create_task(run.wait_until_ended())]
+        await asyncio.wait({receiver, *waits}, return_when=asyncio.FIRST_COMPLETED)
+        for task in (scenario, *waits):
+            task.cancel()
+        has_failed = run.phase == PHASE_FAILED
+        await session.close(end=has_failed)
+        if has_failed or not run.reporter.view.kept:
+            await asyncio.wait({receiver}, timeout=LAB_STOP_TIMEOUT_S)
+        receiver.cancel()
+    run.is_interrupted = interrupt.is_set()
+    return run
+
+
+class OwnRun:
+    """Drives one headless run, and feeds its events to a `Reporter`."""
+
+    def __init__(self, session: LiveSession, steps: Steps, output: OutputOptions) -> None:
+        self._session = session
+        self._output = output
+        self._lost = ""
+        self._last_printed_id = 0
+        self._batch_received = asyncio.Condition()
+        self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
+        self.is_interrupted = False
+
+    @property
+    def phase(self) -> str:
+        return self.reporter.view.traffic.phase
+
+    async def receive_events(self) -> None:
+        """Process events until the lab closes or the connection is lost."""
+        try:
+            async for batch in self._session.events():
+                self.reporter.feed(batch)
+                for event in batch:
+                    self._print_logs(event)
+                async with self._batch_received:
+                    self._batch_received.notify_all()
+        except LostSupervisor as error:
+            self._lost = str(error)
+
+    async def _wait_until(self, condition: Callable[[], bool]) -> None:
+        async with self._batch_received:
+            await self._batch_received.wait_for(condition)
+
+    async def wait_until_ended(self) -> None:
+        await self._wait_until(lambda: self.phase in (PHASE_FINISHED, PHASE_FAILED))
+
+    async def run_scenario(self, duration_us: Micros) -> None:
+        """Wait for the nodes, run the script, wait until `duration_us` has passed, and start the final checks."""
+        await self._wait_until(lambda: self.phase != PHASE_STARTING)
+        if self.phase == PHASE_RUNNING:
+            for line in format_client_addresses(self.reporter.view):
+                print_error(line, GOOD)
+        async with asyncio.TaskGroup() as tasks:
+            script = tasks.create_task(self._run_script(duration_us))
+            await self._wait_until(lambda: self.phase != PHASE_RUNNING)  # a nemesis run finishes at its first violation
+            script.cancel()
+
+    async def _run_script(self, duration_us: Micros) -> None:
+        loop = asyncio.get_running_loop()
+        zero_s = loop.time()
+        await run_script(self._session, self.reporter.script, zero_s)
+        await asyncio.sleep(max(0.0, zero_s + duration_us / SECOND - loop.time()))
+        with suppress(TimeoutError):  # the report lists commands without a response
+            await asyncio.wait_for(self._wait_until(lambda: not self.reporter.script.pending), SCRIPT_RESULTS_TIMEOUT_S)
+        await self._session.submit("finish")
+
+    def derive_verdict(self) -> RunVerdict:
+        view = self.reporter.view
+        environment = self._lost
+        if view.closed and not view.clean:
+            environment = environment or f"the lab did not shut down cleanly: {view.closed}"
+        elif self.phase != PHASE_FINISHED and not self.is_interrupted:
+            environment = environment or f"the lab ended early: {view.closed}"
+        return derive_user_node_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
+
+    def _print_logs(self, event: Event) -> None:
+        output = self._output
+        if isinstance(event, StderrLogged) and output.log_stderr:
+            for line in event.lines:
+                self._print(line.at_us, f"{self.reporter.view.name_of(line.node)}: {line.text}")
+            if event.skipped:
+                self._print(event.at_us, f"({event.skipped} more lines omitted; see the log files)")
+        elif isinstance(event, MessagesLogged) and (output.log_send or output.log_receive):
+            for record in event.records:
+                text = f"m{record.id} {record.sender} > {record.dest} {record.body}"
+                if output.log_send and record.id > self._last_printed_id:
+                    self._last_printed_id = record.id
+                    self._print(record.sent_us, f"send {text}")
+                if output.log_receive and record.state == MESSAGE_DELIVERED:
+                    self._print(record.changed_us, f"recv {text}")
+            if event.skipped:
+                self._print(event.at_us, f"({event.skipped} messages above the rate limit are not shown)")
+
+    def _print(self, at_us: Micros, text: str) -> None:
+        lab = self.reporter.view.lab
+        print(f"{(at_us - (lab.at_us if lab else at_us)) / SECOND:8.3f} {mask_controls(text)}", file=sys.stderr)

@@ -1,0 +1,130 @@
+"""Formats the report of `faultline own --headless` as text.
+
+`faultline own` runs the user's own nodes, or real servers such as etcd, under faults.
+
+The input is the JSON report. Each of its sections becomes one or more rows. A row is a label and a text.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.script.verdict import ExitCode
+from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.view import ClusterView
+from cluster.text.escaping import quote_path
+from cluster.text.plaintext import mask_controls
+from tui.cli.lab.summary import format_fault, format_operations, other_command_row
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.script_report import Row, format_rows, script_rows
+
+_TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
+_WARNINGS_SHOWN_MAX = 16
+_LEADERS_SHOWN_MAX = 12
+
+
+def format_own_report(report: dict[str, Any], recording: str = "") -> str:
+    """Format the report. `recording` is the path of the run's recording, or ""."""
+    names = {server["node"]: server["name"] for server in report.get("servers", ())}
+    nodes = f"{report['nodes']} {'server' if names else 'node'}{'s' * (report['nodes'] != 1)}"
+    heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
+    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording)]
+    return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
+
+
+def format_client_addresses(view: ClusterView) -> list[str]:
+    """Return one line for each server that accepts clients."""
+    width = max((len(server.name) for server in view.servers), default=0)
+    return [
+        f"{each.name:<{width}}  client address {each.client_address}" for each in view.servers if each.client_address
+    ]
+
+
+def _build_rows(report: dict[str, Any], recording: str) -> list[Row]:
+    ops = report["ops"]
+    has_servers = "servers" in report
+    started = "workload" if report["workload"] else "ready"
+    manual = " (manual)" if report["interventions"] else ""
+    # A violation is explained by the rows of its check or script line.
+    cause = report["vacuous"] or report["reason"]
+    is_violated = any(check["state"] == "violated" for check in report["checks"].values())
+    can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
+    reason = f": {cause}" if report["exit_code"] == ExitCode.UNKNOWN else ""
+    if report["exit_code"] == ExitCode.PASS and report["warnings"]:
+        reason = " (with warnings; --strict makes them failures)"
+    return [
+        (
+            "started",
+            f"{started} at {(report['started_ms'] or 0) / 1000:.1f} s{_TIME_ORIGIN_NOTE if report['script'] else ''}",
+        ),
+        *(_election_rows(report) if has_servers else _leader_rows(report["leaders"])),
+        *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
+        *script_rows(report["script"]),
+        *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
+        *[("(manual)", f"{each['text']}, at {each['at_ms'] / 1000:.1f} s") for each in report["interventions"]],
+        *_warning_rows(report["warnings"]),
+        *([("operations", format_operations(ops))] if report["workload"] else []),
+        *([("timeouts", f"{ops['timeouts']}, with {ops['late']} late responses")] if ops["timeouts"] else []),
+        *([] if has_servers else [_message_row(report)]),
+        *_quantile_rows(report["metrics"], "latency"),
+        *_quantile_rows(report["metrics"], "propagation"),
+        *[_check_row(name, check) for name, check in report["checks"].items()],
+        *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
+        *[("note", note) for note in report["notes"]],
+        ("logs", report["log_dir"]),
+        *([("explain", _format_why_command(recording))] if can_explain else []),
+        ("verdict", report["verdict"].upper() + manual + reason),
+    ]
+
+
+def _format_why_command(recording: str) -> str:
+    return f"{with_launcher_name('faultline debug')} {quote_path(recording)} --do 'why violation'"
+
+
+def _election_rows(report: dict[str, Any]) -> list[Row]:
+    if not report["leaders"]:
+        return []
+    return [*_leader_rows(report["leaders"], with_times=True), ("elections", f"{report['elections']} after startup")]
+
+
+def _leader_rows(leaders: list[dict[str, Any]], *, with_times: bool = False) -> list[Row]:
+    names = [f"{each['node']} (term {each['term']})" if each["term"] else each["node"] for each in leaders]
+    if with_times:
+        names = [f"{name} at {each['at_ms'] / 1000:.1f} s" for name, each in zip(names, leaders, strict=True)]
+    more = f" and {len(names) - _LEADERS_SHOWN_MAX} more" if len(names) > _LEADERS_SHOWN_MAX else ""
+    return [("leaders", ", ".join(names[:_LEADERS_SHOWN_MAX]) + more)] if names else []
+
+
+def _warning_rows(warnings: list[dict[str, Any]]) -> list[Row]:
+    # The newest are shown too, because the checkers' warnings come last.
+    half = _WARNINGS_SHOWN_MAX // 2
+    rows = [("warning", _format_warning(each)) for each in warnings]
+    hidden = len(rows) - _WARNINGS_SHOWN_MAX
+    return [*rows[:half], ("", f"{hidden} more warnings (see --json)"), *rows[-half:]] if hidden > 1 else rows
+
+
+def _format_warning(warning: dict[str, Any]) -> str:
+    similar = f" (and {warning['count'] - 1} similar)" if warning["count"] > 1 else ""
+    text = warning["text"].removeprefix(f"{warning['node']} ")
+    return f"{warning['node'] or 'lab'} at {warning['at_ms'] / 1000:.1f} s: {text}{similar}"
+
+
+def _message_row(report: dict[str, Any]) -> Row:
+    messages = report["messages"]
+    ratio = report["metrics"].get("server_messages_per_op")
+    per_operation = "" if ratio is None else f"; {ratio:g} server messages per operation"
+    return "messages", f"{messages['total']} sent, {messages['dropped']} dropped{per_operation}"
+
+
+def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
+    keys = {quantile: f"{metric}_{quantile}_ms" for quantile in ("p50", "p99", "max")}
+    values = [f"{quantile} {metrics[key]:.1f} ms" for quantile, key in keys.items() if key in metrics]
+    scope = "; lost values excluded" if metric == "propagation" and metrics.get("lost") else ""
+    return [(metric, ", ".join(values) + scope)] if values else []
+
+
+def _check_row(name: str, check: dict[str, Any]) -> Row:
+    state = "VIOLATED" if check["state"] == "violated" else check["state"]
+    return "check", f"{display_check(name)} {state}" + (f": {check['evidence']}" if check["evidence"] else "")

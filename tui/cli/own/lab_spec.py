@@ -1,0 +1,133 @@
+"""Turns the command-line options of `faultline own` into a `LabSpec`, the description of the lab to start.
+
+The lab runs either *message nodes*, which are programs that exchange JSON messages on standard input and output, or
+real servers such as etcd, which a TOML *server file* describes.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+from click.core import ParameterSource
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, SECOND, Micros
+from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.external.server_file.loading import is_server_file
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from tui.cli.exits import GOOD, print_error
+from tui.cli.own import options as own_options
+
+NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
+
+# The options that apply only to message nodes. Each maps to the advice shown if it is used with a server file.
+_MESSAGE_NODE_OPTIONS = {
+    "node": "set `count` in the server file",
+    "nodes_file": "set `count` in the server file",
+    "node_count": "set `count` in the server file",
+    "node_names": "set `count` in the server file",
+    "latency": "use the latency command in a script or the dashboard",
+    "latency_dist": "use the latency command in a script or the dashboard",
+    "leader": "add a role probe to the server file",
+    "log_net_send": "faultline does not decode server traffic",
+    "log_net_recv": "faultline does not decode server traffic",
+}
+
+
+def build_lab_spec(options: dict[str, Any]) -> LabSpec:
+    """Build the spec from click's parsed `options`. Raise `UsageError` if they are invalid or conflict."""
+    from cluster.session.journal import check_recording_path
+    from cluster.supervisor.profiles import check_spec
+
+    has_server_file = bool(options["program"]) and is_server_file(options["program"][0]) and not options["binary"]
+    spec = _build_server_spec(options) if has_server_file else _build_message_node_spec(options)
+    check_spec(spec)
+    if spec.record:
+        check_recording_path(spec.record)
+    return spec
+
+
+def _build_server_spec(options: dict[str, Any]) -> LabSpec:
+    from cluster.session.server_spec import READY_TIMEOUT_US, build_server_spec
+
+    path, *arguments = options["program"]
+    if arguments:
+        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
+    context = click.get_current_context()
+    for option in context.command.params:
+        name = option.name or ""
+        if name in _MESSAGE_NODE_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            raise UsageError(f"{option.opts[-1]} does not apply to a server file; {_MESSAGE_NODE_OPTIONS[name]}")
+    spec = build_server_spec(
+        path,
+        workload=options["workload"],
+        rate=options["rate"],
+        seed=options["seed"],
+        record=options["record"],
+        keep=options["keep"],
+        allow_external=options["allow_external"],
+        ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
+        options=_parse_shared_options(options, command=()),
+    )
+    assert spec.user_nodes is not None
+    assert spec.user_nodes.servers is not None
+    if "partition" in spec.user_nodes.nemesis and spec.nodes < 2:
+        raise UsageError("--nemesis partition needs at least 2 servers")
+    with_client = sum(server.client is not None for server in spec.user_nodes.servers.servers)
+    return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
+
+
+def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
+    if options["allow_external"]:
+        raise UsageError("--allow-external applies only to a server file (FILE.toml)")
+    if options["workload"] == "none":
+        raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
+    nodes = own_options.select_nodes(options)
+    command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
+    own = _parse_shared_options(options, command)
+    if "partition" in own.nemesis and len(nodes) < 2:
+        print_error("ignoring --nemesis partition: it needs at least 2 nodes", GOOD)
+        own = replace(own, nemesis=tuple(kind for kind in own.nemesis if kind != "partition"))
+    return LabSpec(
+        nodes=len(nodes),
+        node_names=nodes,
+        initial_voters=nodes,
+        seed=options["seed"],
+        keep=options["keep"],
+        record=options["record"],
+        workload_rate=options["rate"],
+        clients=parse_clients(options["clients"], len(nodes)),
+        preloads=("cluster.external.router.process",),
+        user_nodes=own,
+    )
+
+
+def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> UserNodeOptions:
+    """Parse the workload, network and fault options. `command` is the node program, or () for a server file."""
+    from cluster.check.workloads.consistency import parse_consistency
+
+    interval_us = options["nemesis_interval"] or 0
+    if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
+        raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")
+    leader_type, leader_field = parse_leader(options["leader"])
+    return UserNodeOptions(
+        command=command,
+        workload=options["workload"] or "lin-kv",
+        python_path=user_python_path(),
+        latency_us=options["latency"],
+        latency_distribution=options["latency_dist"],
+        topology=options["topology"] or "grid",
+        availability=own_options.parse_availability(options["availability"]),
+        consistency=parse_consistency(options["consistency"]) if options["consistency"] else (),
+        key_count=options["key_count"] or 0,
+        max_txn_length=options["max_txn_length"] or 4,
+        max_writes_per_key=options["max_writes_per_key"] or 0,
+        leader_type=leader_type,
+        leader_field=leader_field,
+        nemesis=own_options.parse_nemesis(options["nemesis"]),
+        nemesis_interval_us=interval_us,
+        init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
+        is_strict=options["strict"],
+    )
