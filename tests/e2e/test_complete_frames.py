@@ -67,7 +67,7 @@ class FrameRecorder(Terminal):
 
 def _ends_at_edge(screen: Screen) -> bool:
     """Return whether the title bar ends at the right edge, as it does in a frame of the current size."""
-    return screen.row(0).endswith("? ")
+    return screen.row(0).endswith(("? ", "7phi"))
 
 
 @pytest.mark.parametrize(

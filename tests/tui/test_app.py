@@ -136,7 +136,7 @@ async def test_tab_and_screen_digit_cycle_panes_in_a_small_terminal() -> None:
             await painted(pilot)
             seen.append(visible(app))
         assert seen == [{"phi"}, {"topology"}, {"phi"}, {"topology"}, {"topology"}]
-        assert "3/5" in text_of(app, "topology")
+        assert "pane 3 of 5" in text_of(app, "topology")
 
 
 async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:

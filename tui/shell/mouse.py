@@ -1,4 +1,4 @@
-"""Routes mouse clicks to the footer's key hints, or to the current mode (such as the lab or the debugger)."""
+"""Routes mouse clicks to the tabs, the footer's key hints, or to the current mode (such as the lab or the debugger)."""
 
 from __future__ import annotations
 
@@ -8,11 +8,17 @@ from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard
 from tui.shell.screen import ModeScreen
 from tui.widgets.rows import RowPane
+from tui.widgets.tabs import tab_key_at
 
 
 def handle_click(message: RowPane.Clicked, screen: ModeScreen, context: Context, keyboard: Keyboard) -> None:
-    """Run the action of a clicked key hint. For any other click, focus the pane and pass the click to the mode."""
+    """Run the action of a clicked tab or key hint. For any other click, focus the pane and pass it to the mode."""
     store = context.store
+    if message.pane == "title":
+        shows_tabs = "tabs" in context.modes.current(store.ui).scopes(store.ui)
+        if shows_tabs and store.ui.prompt is None and (key := tab_key_at(store.ui, screen.size.width, message.column)):
+            keyboard.press(key)
+        return
     if message.pane == "keys":
         name = action_at(context.modes, store.ui, screen.size.width, message.column)
         if name and store.ui.prompt is None:

@@ -172,11 +172,12 @@ class ModeScreen(CompleteFrames):
                 continue
             lit = (ui.pane - 1) % len(panes) == index
             head: Row = ((pane.title, "title" if lit else "heading"),)
-            if self.single and len(panes) > 1:
-                head += ((f" {index + 1}/{len(panes)}", "dim"),)
             head += self.title_suffix(pane.name, view, widget.content_width - HEADING_MARGIN_WIDTH - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
-            changed += widget.show(rows, head, self._bottom_border_hint(ui, len(panes)), lit)
+            hint = self._bottom_border_hint(ui, len(panes))
+            if hint and len(panes) > 1:
+                hint = ((f"pane {index + 1} of {len(panes)}  ", "dim"), *hint)
+            changed += widget.show(rows, head, hint, lit)
         return changed
 
     def _fit_preview(self, ui: UiState) -> None:

@@ -13,7 +13,7 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
-from tui.widgets.tabs import tab_spans
+from tui.widgets.tabs import title_width, with_tabs
 
 # When the debugger is a tab of the dashboard, the program name and the node count are shown only from this width up.
 _PROGRAM_NAME_WIDTH_MIN = 140
@@ -39,14 +39,13 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         ),
         *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),
     ]
-    tabs = tab_spans(ui, width) if state.is_timeline_tab else []
-    free_width = width - width_of(tabs) - bool(tabs)
-    if not tabs or width >= _PROGRAM_NAME_WIDTH_MIN:
+    free_width = title_width(ui, width) if state.is_timeline_tab else width
+    if not state.is_timeline_tab or width >= _PROGRAM_NAME_WIDTH_MIN:
         parts.insert(0, [("faultline", "title")])
     spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
+    if width_of(spans) > free_width:
+        spans = [(f" {view.description}", "title")]  # the current tab already names the screen
     for part in parts[1:]:
         if width_of([*spans, *part]) + 3 <= free_width:
             spans += [(" │ ", "line"), *part]
-    if tabs:
-        spans += [(" " * max(1, width - width_of(spans) - width_of(tabs)), ""), *tabs]
-    return fit([spans], width, height, ascii=ui.ascii)
+    return fit([with_tabs(spans, ui, width) if state.is_timeline_tab else spans], width, height, ascii=ui.ascii)

@@ -17,30 +17,36 @@ from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
-from tui.widgets.tabs import tab_spans, waiting_badge
+from tui.widgets.tabs import title_width, waiting_badge, with_tabs
+
+_LOGO: Span = ("╱╱ ", "accent")
+_SEPARATOR: Span = (" │ ", "line")
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the longest form of the title that fits, dropping parts from the right if necessary."""
-    right = tab_spans(ui, width)
-    max_width = width - width_of(right) - 1
+    max_width = title_width(ui, width)
     full = [[("faultline", "title")], *_build_parts(view, ui, brief=False)]
-    brief = _build_parts(view, ui, brief=True)
-    shorter = _build_parts(view, ui, brief=True, progress_format=ProgressFormat.SHORT)
-    shortest = _build_parts(view, ui, brief=True, progress_format=ProgressFormat.NUMBERS_ONLY)
-    parts = next((form for form in (full, brief, shorter) if _width_needed(form) <= max_width), shortest)
-    left: list[Span] = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
-    for i, part in enumerate([*parts, *_render_seed_and_time_scale(view, ui)]):
-        separator = [(" │ " if not ui.ascii else " | ", "line")] if i else []
-        if width_of([*left, *separator, *part]) > max_width:
+    forms = [full, *(_build_parts(view, ui, brief=True, progress_format=form) for form in ProgressFormat)]
+    is_active = ui.waiting or (view.running_variants and view.incident is not None and ui.screen != "incidents")
+    if is_active and _width_needed(forms[-1][:2]) > max_width:
+        # The state of an active run is shown nowhere else, so it replaces the name. The narrator reports the verdicts.
+        forms += [form[1:] for form in forms[1:]]
+    parts = next((form for form in forms if _width_needed(form) <= max_width), forms[-1])
+    left: list[Span] = [(" ", ""), *parts[0]]
+    if width_of(left) > max_width:
+        left = [(" ", ""), parts[0][-1]]  # omit the label
+    if _width_needed(parts) + width_of([_LOGO]) <= max_width:
+        left.insert(1, _LOGO)
+    for part in [*parts[1:], *_render_seed_and_time_scale(view, ui)]:
+        if width_of([*left, _SEPARATOR, *part]) > max_width:
             break  # the remaining parts are less important
-        left += [*separator, *part]
-    gap = max(1, width - width_of(left) - width_of(right))
-    return fit([[*left, (" " * gap, ""), *right]], width, height)
+        left += [_SEPARATOR, *part]
+    return fit([with_tabs(left, ui, width)], width, height, ascii=ui.ascii)
 
 
 def _width_needed(parts: list[list[Span]]) -> int:
-    return 1 + sum(3 + width_of(part) for part in parts)
+    return 1 + sum(map(width_of, parts)) + width_of([_SEPARATOR]) * (len(parts) - 1)
 
 
 def _build_parts(

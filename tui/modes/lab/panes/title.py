@@ -13,25 +13,29 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_clock, width_of
-from tui.widgets.tabs import tab_spans, waiting_badge
+from tui.widgets.tabs import title_width, waiting_badge, with_tabs
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the title row: the status parts that fit on the left, and the tabs on the right."""
-    left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
-    right = tab_spans(ui, width)
-    separator = " │ " if not ui.ascii else " | "
-    free_width = width - width_of(right) - 1 + len(separator)  # the first part has no separator
     parts = _build_parts(view, ui)
     essential = [part for part in parts if part.priority <= ESSENTIAL_PRIORITY_MAX]
-    needed_width = sum(len(separator) + width_of(part.variants[0]) for part in essential)
-    if free_width - width_of(left) < needed_width < free_width:
-        left = left[:1]  # leave out the logo, if every essential part then fits in its long form
-    shown = _fit_parts(parts, free_width - width_of(left), len(separator))
+    separator = " │ "
+    left: list[Span] = [(" ", ""), ("╱╱ ", "accent")]
+    free_width = title_width(ui, width)
+    if width_of(left) + _joined_width([part.variants[0] for part in essential], separator) > free_width:
+        left = left[:1]
+    if width_of(left) + _joined_width([part.variants[-1] for part in essential], separator) > free_width:
+        separator = separator.strip()
+    # The first part has no separator.
+    shown = _fit_parts(parts, free_width - width_of(left) + len(separator), len(separator))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
         left += [(separator, "line"), *spans] if number else spans
-    gap = max(1, width - width_of(left) - width_of(right))
-    return fit([[*left, (" " * gap, ""), *right]], width, height)
+    return fit([with_tabs(left, ui, width)], width, height, ascii=ui.ascii)
+
+
+def _joined_width(parts: list[list[Span]], separator: str) -> int:
+    return sum(map(width_of, parts)) + len(separator) * (len(parts) - 1)
 
 
 class TitlePart(NamedTuple):
@@ -49,7 +53,7 @@ class TitlePart(NamedTuple):
 
 
 # A part is essential if its priority number is at most this. Space is reserved for its shortest variant.
-ESSENTIAL_PRIORITY_MAX = 3
+ESSENTIAL_PRIORITY_MAX = 4
 
 
 def _fit_parts(parts: list[TitlePart], free_width: int, separator_width: int) -> list[tuple[int, list[Span]]]:
@@ -73,14 +77,14 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     lab = view.lab
     faults = len(view.faults)
     parts: list[TitlePart] = [
-        TitlePart(0, 0, [_render_mode(view, ui)]),
-        TitlePart(1, 4, [[(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]]),
-        TitlePart(4, -1, [[("faultline", "title")]]),
-        TitlePart(5, 5, [[(count(len(view.nodes), "node"), "dim")]]),
+        TitlePart(0, 0, _render_mode(view, ui)),
+        TitlePart(4, 4, [[(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]]),
+        TitlePart(6, -1, [[("faultline", "title")]]),
+        TitlePart(7, 5, [[(count(len(view.nodes), "node"), "dim")]]),
     ]
     if lab is not None:
-        parts += [] if ui.presenting else [TitlePart(6, 1, [[(f"seed {lab.seed}", "dim")]])]
-        parts.append(TitlePart(7, 6, [[(lab.workload or lab.profile, "dim")]]))
+        parts += [] if ui.presenting else [TitlePart(8, 1, [[(f"seed {lab.seed}", "dim")]])]
+        parts.append(TitlePart(9, 6, [[(lab.workload or lab.profile, "dim")]]))
         if lab.injected_bugs:
             bug_count = count(len(lab.injected_bugs), "bug")
             parts.append(
@@ -89,39 +93,38 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
                 )
             )
     if view.plan.pace < 1:
-        pace = pace_text(view.plan.pace)
-        parts.append(TitlePart(1, 1, [[(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]]))
+        parts.append(TitlePart(1, 1, [[(f"PACE {pace_text(view.plan.pace)}", "badge.warn")]]))
     if ui.waiting:
         parts.append(TitlePart(1, 1, [[*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)]))
     if ui.mode_state(LabState).recording:
-        parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")]]))
+        parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")], [("REC", "bad")]]))
     if ui.observer and ui.mode == "LIVE":
         parts.append(TitlePart(2, 3, [[("OBSERVER", "dim")]]))
     elif ui.mode == "LIVE":
-        parts.append(TitlePart(2, 3, [[("ARMED", "warn")] if ui.armed else [("disarmed", "good")]]))
+        parts.append(TitlePart(5, 3, [[("ARMED", "warn")]]) if ui.armed else TitlePart(2, 3, [[("disarmed", "good")]]))
     return parts
 
 
-def _render_mode(view: ClusterView, ui: UiState) -> list[Span]:
-    start_us = view.lab.at_us if view.lab else 0
-    time_text = f"t+{format_clock(view.now_us, start_us)}"
+def _render_mode(view: ClusterView, ui: UiState) -> list[list[Span]]:
+    """Render the mode's badge and the clock, from the longest variant to the shortest."""
+    clock = format_clock(view.now_us, view.lab.at_us if view.lab else 0)
+    frozen_for = _format_whole_seconds(view.freeze_duration_us)
+    details = [f" t+{clock}", f" {clock.partition('.')[0]}", ""]
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
-        speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
-        lab_status = (
-            ", lab stopped"
-            if view.closed
-            else f", frozen {_format_whole_seconds(view.freeze_duration_us)}"
-            if view.frozen
-            else ""
-        )
-        return [("REPLAY", "badge"), (f" {time_text}{' paused' if ui.paused else speed}", ""), (lab_status, "warn")]
+        playback = " paused" if ui.paused else f" {ui.speed:g}{'x' if ui.ascii else '×'}"
+        lab_status = ", lab stopped" if view.closed else f", frozen {frozen_for}" if view.frozen else ""
+        variants: list[list[Span]] = [[("REPLAY", "badge"), (f"{detail}{playback}", "")] for detail in details]
+        return [[*variants[0], (lab_status, "warn")], *variants]
     if view.closed:
-        return [("STOPPED", "badge.bad"), (f" {time_text}", "")]
-    if view.frozen:
-        return [("FROZEN", "badge.warn"), (f" {_format_whole_seconds(view.freeze_duration_us)} at {time_text}", "")]
-    if view.freeze_condition:
-        return [(f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn"), (f" {time_text}", "")]
-    return [("LIVE", "badge"), (f" {time_text}", "")]
+        badge = ("STOPPED", "badge.bad")
+    elif view.frozen:
+        badge = ("FROZEN", "badge.warn")
+        details = [f" {frozen_for} at t+{clock}", f" {frozen_for}", ""]
+    elif view.freeze_condition:
+        badge = (f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn")
+    else:
+        badge = ("LIVE", "badge")
+    return [[badge, (detail, "")] for detail in details]
 
 
 def _format_whole_seconds(span_us: Micros) -> str:

@@ -137,8 +137,7 @@ def _measure_cpu(
 def _shows_screen(screen_key: str) -> ScreenCondition:
     heading = SCREEN_HEADINGS_BY_KEY[screen_key]
     return lambda screen: (
-        f"[{screen_key} {SCREEN_NAMES_BY_KEY[screen_key]}]" in screen.row(0)
-        and any(heading in row for row in screen.rows)
+        f"{SCREEN_NAMES_BY_KEY[screen_key]}]" in screen.row(0) and any(heading in row for row in screen.rows)
     )
 
 

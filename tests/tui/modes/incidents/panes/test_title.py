@@ -7,6 +7,8 @@ from msgspec.structs import replace
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import OVER, beside, text_of
 
+NARROW = 107  # leaves 49 cells beside the tabs
+
 
 def test_differing_seeds_are_shown_per_side() -> None:
     seed = OVER.runs["broken"].description.seed  # type: ignore[union-attr]
@@ -22,17 +24,17 @@ def test_differing_seeds_are_shown_per_side() -> None:
 
 
 def test_small_terminal_keeps_the_verdicts() -> None:
-    assert text_of("incident_title", OVER, width=80)[0].startswith(
+    assert text_of("incident_title", OVER, width=NARROW)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
-    assert text_of("incident_title", incidents_at(1.6), width=80)[0].startswith(
+    assert text_of("incident_title", incidents_at(1.6), width=NARROW)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ both running 2/12 s "
     )
 
 
 def test_verdict_order_is_stable_during_shutdown() -> None:
     leaving = replace(OVER, running_variants=("canonical",))
-    assert text_of("incident_title", leaving, width=80)[0].startswith(
+    assert text_of("incident_title", leaving, width=NARROW)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
 
@@ -45,7 +47,9 @@ def test_progress_fits_beside_the_longest_name() -> None:
         incident=replace(view.incident, number=16, slug="idempotency-key-collision"),
         expected_duration_s=dict.fromkeys(view.runs, 3.0),
     )
-    assert text_of("incident_title", long, width=80)[0].startswith(" ╱╱ 16 idempotency-key-collision │ both 2/~3 s ")
+    assert text_of("incident_title", long, width=NARROW)[0].startswith(
+        " ╱╱ 16 idempotency-key-collision │ both 2/~3 s "
+    )
 
 
 def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
@@ -60,19 +64,19 @@ def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
         running_variants=("canonical",),
         expected_duration_s={"canonical": 24.0},
     )
-    assert text_of("incident_title", alone, width=80)[0].startswith(" ╱╱ 10 local-quorum-divergence │ fixed 2/~24 s ")
+    assert text_of("incident_title", alone, width=NARROW)[0].startswith(" 10 local-quorum-divergence │ fixed 2/~24 s ")
 
 
 def test_manual_badge_is_shown_beside_an_earlier_run() -> None:
     earlier = replace(beside("canonical", seed=77), manual_variants=("broken",))
-    assert text_of("incident_title", earlier, width=80)[0].startswith(
-        " ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ MANUAL "
+    assert text_of("incident_title", earlier, width=NARROW)[0].startswith(
+        " 02 stale-lock-holder │ broken FAIL 10 │ MANUAL "
     )
 
 
 def test_manual_run_verdict_comes_first_on_a_small_terminal() -> None:
     view = replace(incidents_at(sides=("broken",)), manual_variants=("broken",))
-    assert text_of("incident_title", view, width=80)[0].startswith(" ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ ")
+    assert text_of("incident_title", view, width=NARROW)[0].startswith(" ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ ")
     assert "│ MANUAL │ broken FAIL 10" in text_of("incident_title", view, width=200)[0]
 
 
@@ -81,3 +85,8 @@ def test_verdict_with_changed_settings_has_a_star() -> None:
     turned = replace(OVER, runs={"broken": replace(run, settings=run.settings | {"fencing": "on"})})
     assert "broken* FAIL 10" in text_of("incident_title", turned, width=120)[0]
     assert "*" not in text_of("incident_title", OVER, width=120)[0]
+
+
+def test_name_gives_way_only_to_an_active_run_at_80_columns() -> None:
+    assert text_of("incident_title", OVER, width=80)[0].startswith(" 02 stale-lock-holder  ")
+    assert "both running 2/12 s  " in text_of("incident_title", incidents_at(1.6), width=80)[0]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -58,12 +60,12 @@ def test_long_form_does_not_displace_other_parts() -> None:
     view = sample.healthy()
     assert view.lab is not None
     broken = replace(view, lab=replace(view.lab, injected_bugs=("ack_before_fsync",)))
-    narrow, wide = (lines(title.rows(broken, ui_state(recording=True), width, 1))[0] for width in (80, 160))
-    assert all(part in narrow for part in ("● REC", "ARMED", "no faults", "1 bug"))
+    narrow, wide = (lines(title.rows(broken, ui_state(recording=True), width, 1))[0] for width in (80, 180))
+    assert all(part in narrow for part in ("LIVE", "REC", "1 bug"))
     assert "injected bug: ack_before_fsync" in wide
 
 
-@pytest.mark.parametrize("width", [80, 119, 120, 200])
+@pytest.mark.parametrize("width", [80, 100, 120, 200])
 @pytest.mark.parametrize(
     ("screen", "tab"),
     [
@@ -76,7 +78,7 @@ def test_long_form_does_not_displace_other_parts() -> None:
         ("faults", "6 faults"),
     ],
 )
-def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: int) -> None:
+def test_all_tabs_are_labelled_from_80_columns(screen: str, tab: str, width: int) -> None:
     ui = ui_state(DebuggerState(source=RunSource.LIVE, is_timeline_tab=True), screen=screen)
     if screen == "timeline":
         rows = time_title.rows(EMPTY_DEBUG_VIEW, ui, width, 1)
@@ -87,9 +89,9 @@ def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: in
             else incident_title.rows(EMPTY_INCIDENT_VIEW, ui, width, 1)
         )
     (row,) = lines(rows)
-    labelled = [
-        label for label in ("1 live", "2 raft", "3 gossip", "4 timeline", "5 incidents", "6 faults") if label in row
-    ]
-    assert f"[{tab}]" in row
-    assert len(labelled) == (6 if width >= 120 else 1)
-    assert row.endswith("?")
+    assert f"[{tab}]".replace(" ", "") in row.replace(" ", "")
+    assert re.findall(r"(\d) ?([a-z]+)", row)[-7:] == [(tab.key, tab.label) for tab in MODES.tabs]
+
+
+def test_tab_is_never_shown_without_its_name() -> None:
+    assert lines(title.rows(sample.healthy(), ui_state(screen="raft"), 70, 1))[0].endswith("   [2raft]")
