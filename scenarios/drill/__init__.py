@@ -7,8 +7,8 @@ The service runs its workload repeatedly, and each run is a *batch*. A typical d
 3. The trainee diagnoses the root cause, *pins* log lines as evidence, and changes settings to mitigate the incident.
 4. Batches 6 and 7 are *clean*: they have no violations and serve enough requests. The service has recovered.
 
-`plan` schedules the batches, `actions` parses the trainee's commands, `session` runs the drill, `scoring` grades it and
-`debrief` explains it.
+`engine` plans and runs the drill, `trainee` handles the trainee's commands, `scoring` grades the drill and `report`
+explains it. `lab` is the drill on a Raft cluster, which has no incident.
 
 Saved drills keep the words of earlier faultline versions. Where a stored word differs from the name in the code, it
 appears only in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.

@@ -22,9 +22,9 @@ from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.catalog import incident_file
-from scenarios.drill.batch_result import SERVED_MIN
-from scenarios.drill.rating import Rating
-from scenarios.drill.setting_change import SettingChange, setting_name
+from scenarios.drill.engine.batch_result import SERVED_MIN
+from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.scoring.rating import Rating
 from scenarios.record_writer import write_atomically
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome

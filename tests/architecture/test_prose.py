@@ -40,7 +40,7 @@ ALLOWED = {
         "cluster/processes/limits.py",
         "cluster/external/lab/crash_logs.py",
     ),
-    "parses a trainee's free-text answer": ("scenarios/drill/ground_truth.py",),
+    "parses a trainee's free-text answer": ("scenarios/drill/scoring/ground_truth.py",),
     "maps the text of released recordings to codes": (
         "cluster/telemetry/legacy.py",
         "cluster/causes/own/legacy_witness.py",

@@ -19,7 +19,7 @@ TESTS = (
     "tests/cluster/external/proxy/test_server_proxy.py::test_reject_resets_open_and_new_connections_until_it_heals",
     "tests/cluster/external/proxy/test_server_proxy.py::test_reset_by_the_target_reaches_the_caller",
     "tests/scenarios/convergence/test_gossip_storm_datagrams.py",
-    "tests/scenarios/drill/test_attach.py",
+    "tests/scenarios/drill/engine/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
     "tests/tui/cli/drill/test_drill_join.py",
     "tests/tui/cli/test_input_lines.py",

@@ -15,7 +15,7 @@ from cluster.causes.claims import Tagged
 from cluster.telemetry import turn_reports
 from cluster.telemetry.events import Event
 from cluster.telemetry.exported_names import exported_name
-from scenarios.drill.saved_drill import SavedDrill
+from scenarios.drill.report.saved_drill import SavedDrill
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run
 from tui.cli.drill.report import build_drill_json

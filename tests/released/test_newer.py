@@ -18,7 +18,7 @@ from cluster.session import recording_format
 from cluster.session.playback import Recording
 from cluster.sim import repro
 from cluster.storage import snapshot_files, wal
-from scenarios.drill import saved_drill
+from scenarios.drill.report import saved_drill
 from scenarios.records import version as run_version
 from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, unpacked

@@ -16,10 +16,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.batch_result import SERVED_MIN
-from scenarios.drill.ground_truth import matches_detail
-from scenarios.drill.observer import observe_run
-from scenarios.drill.truth_resolver import find_ground_truth
+from scenarios.drill.engine.batch_result import SERVED_MIN
+from scenarios.drill.scoring.ground_truth import matches_detail
+from scenarios.drill.scoring.truth_resolver import find_ground_truth
+from scenarios.drill.trainee.observer import observe_run
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec

@@ -12,20 +12,20 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.action_records import ActionRecord
-from scenarios.drill.actions import DrillAction, Verb, parse_action
-from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import Effects, Measurement
-from scenarios.drill.ground_truth import GroundTruth
-from scenarios.drill.history import score_and_save
-from scenarios.drill.log import DrillLog
-from scenarios.drill.observations import AlertState, BatchObservation, Change
-from scenarios.drill.observer import RunObserver
-from scenarios.drill.overview import describe_service
-from scenarios.drill.plan import plan_incident_drill
-from scenarios.drill.rubric import build_rubric
-from scenarios.drill.search import SearchResult
-from scenarios.drill.trends import BatchState
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.plan import plan_incident_drill
+from scenarios.drill.report.history import score_and_save
+from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.trainee.actions import DrillAction, Verb, parse_action
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
+from scenarios.drill.trainee.observer import RunObserver
+from scenarios.drill.trainee.overview import describe_service
+from scenarios.drill.trainee.search import SearchResult
+from scenarios.drill.trainee.trends import BatchState
 from scenarios.records.outcome import AlertFired
 from scenarios.watch.messages import RecordLines
 from tests.tui.golden.recorded_runs import load_recorded_runs

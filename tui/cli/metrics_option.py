@@ -18,7 +18,7 @@ from tui.cli.exits import GOOD, print_error
 
 if TYPE_CHECKING:
     from cluster.telemetry.view import ClusterView
-    from scenarios.drill.session import DrillSession
+    from scenarios.drill.engine.session import DrillSession
     from scenarios.spec.model import IncidentSpec
     from tui.metrics.server import MetricsServer
 

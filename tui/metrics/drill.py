@@ -16,14 +16,14 @@ from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Sequenc
 from contextlib import asynccontextmanager
 from typing import Final
 
-from scenarios.drill.actions import Verb
-from scenarios.drill.alerting import list_alerts
-from scenarios.drill.batch_states import observed_batches
-from scenarios.drill.impact_units import ImpactMeter
+from scenarios.drill.engine.alerting import list_alerts
+from scenarios.drill.engine.batch_states import observed_batches
+from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.observer import CLIENT_LATENCY, DISK_LATENCY, PEER_RTT, REPLICATION_LAG
-from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC
-from scenarios.drill.session import DrillSession
-from scenarios.drill.trends import BatchState, ObservedBatch, latest_measured_index
+from scenarios.drill.scoring.impact_units import ImpactMeter
+from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
+from scenarios.drill.trainee.trends import BatchState, ObservedBatch, latest_measured_index
 from scenarios.spec.drill import DrillSpec
 from tui.metrics.series import Metric, Sample, SampleSource
 

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
-from scenarios.drill.observations import AlertState
+from scenarios.drill.trainee.observations import AlertState
 
 # Alert kind -> display name.
 ALERT_NAMES: Final = {

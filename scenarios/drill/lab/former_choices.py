@@ -15,7 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
-from scenarios.drill.choices import FALSE_ALARM, Choice
+from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.faults import NODES, TEMPLATES, LabFault
 from scenarios.spec.diagnoses import Diagnosis

@@ -8,12 +8,12 @@ from __future__ import annotations
 import random
 from zlib import crc32
 
-from scenarios.drill.choices import Choice, shuffle_choices
+from scenarios.drill.engine.choices import Choice, shuffle_choices
+from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.faults import LAB, LabFault, pick_fault
 from scenarios.drill.lab.former_choices import pick_former_choices
-from scenarios.drill.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
 
 
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:

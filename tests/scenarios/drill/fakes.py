@@ -7,15 +7,15 @@ from collections.abc import Callable, Mapping
 from itertools import count
 from pathlib import Path
 
-from scenarios.drill.actions import DrillAction
-from scenarios.drill.alerting import AlertMonitor
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.console import Console
-from scenarios.drill.incident_driver import IncidentDriver
-from scenarios.drill.journal import Journal, Listener
-from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.rubric import build_rubric
-from scenarios.drill.session import DrillSession
+from scenarios.drill.engine.alerting import AlertMonitor
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.incident_driver import IncidentDriver
+from scenarios.drill.engine.journal import Journal, Listener
+from scenarios.drill.engine.plan import Batch, Plan
+from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.trainee.console import Console
 from scenarios.spec.model import IncidentSpec
 
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.drill.action_records import ActionRecord
-from scenarios.drill.actions import DrillAction, Verb
-from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import read_shipped
-from scenarios.drill.factory import load_drill_spec, plan_drill
-from scenarios.drill.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.releases import baseline_uses_fixed_variant
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import DrillLog
-from scenarios.drill.releases import baseline_uses_fixed_variant
-from scenarios.drill.rubric import build_rubric
-from scenarios.drill.saved_drill import FORMAT, SavedDrill
-from scenarios.drill.scoring import CURRENT_RULES_VERSION, score_drill
+from scenarios.drill.report.saved_drill import FORMAT, SavedDrill
+from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION, score_drill
+from scenarios.drill.trainee.actions import DrillAction, Verb
 from scenarios.records.outcome import AlertFired
 
 BATCH_INTERVAL_S = 20.0

@@ -20,7 +20,7 @@ from scenarios.drill.effects import (
     read_shipped,
     save,
 )
-from scenarios.drill.rating import Rating
+from scenarios.drill.scoring.rating import Rating
 from scenarios.records import Records
 from scenarios.verdict.metrics import evaluate_metric
 from tests.scenarios.synthetic_runs import run_dir

@@ -13,16 +13,17 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill import choices, plan, saved_drill
-from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
-from scenarios.drill.choices import Choice
-from scenarios.drill.debrief.diagnosis import explain_wrong_diagnosis
-from scenarios.drill.factory import plan_drill
+from scenarios.drill.engine import choices, plan
+from scenarios.drill.engine.choices import Choice
+from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.lab import former_choices
 from scenarios.drill.lab.faults import LAB, TEMPLATES
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.scoring import score_drill
+from scenarios.drill.report import saved_drill
+from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis
+from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.trainee.actions import InvalidAction, parse_action, parse_drill_script
 from tests.scenarios.rewording import card_from, reword, reworded_card, scramble, spec_of
 
 SLUG = "stale-lock-holder"

@@ -8,7 +8,7 @@ import re
 import pytest
 
 from scenarios.catalog import incident_file, load_incident, load_specs
-from scenarios.drill.factory import plan_drill
+from scenarios.drill.engine.factory import plan_drill
 
 SPECS = load_specs()
 TEXT_CHARS_MAX = 66  # what the diagnosis dialog shows on one line of an 80-column terminal

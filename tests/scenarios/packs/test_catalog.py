@@ -13,11 +13,11 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios import catalog
-from scenarios.drill.history import save
-from scenarios.drill.resumable import DAY_S, ClaimedCheckpoint, ResumeState
-from scenarios.drill.selection import pick_incident
+from scenarios.drill.engine.resumable import DAY_S, ClaimedCheckpoint, ResumeState
+from scenarios.drill.engine.selection import pick_incident
+from scenarios.drill.report.history import save
 from scenarios.packs.code import import_pack_module
-from tests.scenarios.drill.test_history import drill
+from tests.scenarios.drill.report.test_history import drill
 from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template
 from tui.cli import run
 from tui.cli.incident.options import complete_incident

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from scenarios.catalog import load_incident
-from scenarios.drill.truth_resolver import find_ground_truth
+from scenarios.drill.scoring.truth_resolver import find_ground_truth
 from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 

@@ -16,11 +16,11 @@ from msgspec.structs import replace
 from cluster.session.recording_format import CURRENT_HEADER
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load_incident
-from scenarios.drill.log import Remark
-from scenarios.drill.postmortem import render_postmortem
+from scenarios.drill.engine.log import Remark
+from scenarios.drill.report.postmortem import render_postmortem
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.marks import exhaustive_except
-from tests.scenarios.drill.test_history import drill
+from tests.scenarios.drill.report.test_history import drill
 from tui.cli import faultline, run
 from tui.cli.exits import GOOD, UNKNOWN, USAGE
 from tui.cli.user_paths import config_file, effects_home

@@ -12,12 +12,15 @@ import pytest
 from msgspec.structs import replace
 from prometheus_client import generate_latest
 
-from scenarios.drill.actions import DrillAction, Verb, visible_processes
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.observations import (
+from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.trainee.actions import DrillAction, Verb, visible_processes
+from scenarios.drill.trainee.observations import (
     ERRORS,
     LATENCY,
     TRAFFIC,
@@ -25,11 +28,8 @@ from scenarios.drill.observations import (
     ObservedProcess,
     Signal,
 )
-from scenarios.drill.observer import RunObserver
-from scenarios.drill.plan import Plan
-from scenarios.drill.selection import SEEDED_SLUGS
-from scenarios.drill.session import DrillSession
-from scenarios.drill.text_prompt import TextPrompt
+from scenarios.drill.trainee.observer import RunObserver
+from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.messages import RecordLines

@@ -31,10 +31,10 @@ def choose_incident(
         lab: The `--lab` option, which selects a fault in a lab cluster instead of a catalog incident.
     """
     from scenarios.catalog import load_pack_specs, load_specs
-    from scenarios.drill.factory import load_drill_spec
-    from scenarios.drill.history import load_all
+    from scenarios.drill.engine.factory import load_drill_spec
+    from scenarios.drill.engine.selection import filter_by_family, pick_incident, seeded_specs
     from scenarios.drill.lab.faults import LAB
-    from scenarios.drill.selection import filter_by_family, pick_incident, seeded_specs
+    from scenarios.drill.report.history import load_all
 
     if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")

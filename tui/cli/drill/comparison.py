@@ -16,12 +16,19 @@ from rich.cells import cell_len
 
 from cluster.text.escaping import escape_csv_cell
 from cluster.text.plaintext import mask_controls
-from scenarios.drill.comparison import WEAK_PERCENT, Comparison, Summary, compare, exclusion_reason, incident_family
-from scenarios.drill.debrief.score_breakdown import explain_penalties
-from scenarios.drill.impact_units import format_count
-from scenarios.drill.results import Result, ResultSet
-from scenarios.drill.saved_drill import SavedDrill
-from scenarios.drill.score import PART_NAMES
+from scenarios.drill.report.comparison import (
+    WEAK_PERCENT,
+    Comparison,
+    Summary,
+    compare,
+    exclusion_reason,
+    incident_family,
+)
+from scenarios.drill.report.debrief.score_breakdown import explain_penalties
+from scenarios.drill.report.results import Result, ResultSet
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import format_count
+from scenarios.drill.scoring.score import PART_NAMES
 from tui.cli.wrapping import output_width, wrap_words
 
 CsvRow = dict[str, str | float | None]

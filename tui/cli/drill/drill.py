@@ -42,9 +42,9 @@ from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
 
 if TYPE_CHECKING:
-    from scenarios.drill.actions import DrillAction
-    from scenarios.drill.plan import Plan
-    from scenarios.drill.resumable import ClaimedCheckpoint
+    from scenarios.drill.engine.plan import Plan
+    from scenarios.drill.engine.resumable import ClaimedCheckpoint
+    from scenarios.drill.trainee.actions import DrillAction
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
     from tui.web.settings import ShareSettings
@@ -156,8 +156,8 @@ def command(
     incident's name or number, or the path of its directory.
     """
     from scenarios.catalog import pack_directory
-    from scenarios.drill.factory import plan_drill
-    from scenarios.drill.resumable import ClaimedCheckpoint
+    from scenarios.drill.engine.factory import plan_drill
+    from scenarios.drill.engine.resumable import ClaimedCheckpoint
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
@@ -266,7 +266,7 @@ def _host_team_drill_and_report(
     options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
 ) -> int:
     """Host a team drill, print its result and return the exit code."""
-    from scenarios.drill.team import Team
+    from scenarios.drill.engine.team import Team
     from tui.cli.drill.share import build_team, host_team_drill
 
     saved_members = options.checkpoint.log.members if options.checkpoint is not None else ()
@@ -359,7 +359,7 @@ def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> s
 def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
     """Read and parse a drill script. Raise `UsageError` if it is invalid or too large."""
     from cluster.commands.script import SCRIPT_LINES_MAX
-    from scenarios.drill.actions import parse_drill_script
+    from scenarios.drill.trainee.actions import parse_drill_script
 
     name, text = read_script(script)
     for number, line in enumerate(text.splitlines(), 1):

@@ -1,6 +1,6 @@
 """`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice.
 
-An incident becomes *due* some time after the user last practised it. See `scenarios.drill.practice.next_due_s`.
+An incident becomes *due* some time after the user last practised it. See `scenarios.drill.report.practice.next_due_s`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
 
 if TYPE_CHECKING:
-    from scenarios.drill.results import Result, ResultSet
-    from scenarios.drill.saved_drill import SavedDrill
+    from scenarios.drill.report.results import Result, ResultSet
+    from scenarios.drill.report.saved_drill import SavedDrill
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
 UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were saved without a trainee name
@@ -52,8 +52,8 @@ def command(
     response times, and show the weak areas of each person and of the team. Each FILE is the output of `drill --out`,
     `drill --json` or `drills --json`, or a directory of such files.
     """
-    from scenarios.drill.comparison import compare
-    from scenarios.drill.results import read_results
+    from scenarios.drill.report.comparison import compare
+    from scenarios.drill.report.results import read_results
     from tui.cli.drill.comparison import format_comparison
 
     if postmortem + timeline + due + rescore + as_csv > 1:
@@ -87,8 +87,8 @@ def command(
 
 def _load_own_results() -> ResultSet:
     """Load the user's own drills, and report the files that cannot be read."""
-    from scenarios.drill.history import load_all
-    from scenarios.drill.results import Result, ResultSet
+    from scenarios.drill.report.history import load_all
+    from scenarios.drill.report.results import Result, ResultSet
 
     own, errors = load_all(drills_home())
     for error in errors:
@@ -107,8 +107,8 @@ def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
 
 def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
     """Print the post-mortem or the timeline of the newest drill."""
-    from scenarios.drill.postmortem import render_postmortem, render_timeline
-    from scenarios.drill.results import spec_for_reports
+    from scenarios.drill.report.postmortem import render_postmortem, render_timeline
+    from scenarios.drill.report.results import spec_for_reports
     from tui.cli.drill.report import with_effects
 
     if not drills:
@@ -150,8 +150,8 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
     """
     from msgspec.structs import replace
 
-    from scenarios.drill.results import find_spec
-    from scenarios.drill.scoring import score_drill
+    from scenarios.drill.report.results import find_spec
+    from scenarios.drill.scoring.scorer import score_drill
 
     spec = find_spec(drill)
     if spec is None:
@@ -164,7 +164,7 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 
 
 def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
-    from scenarios.drill.practice import due_times_by_slug
+    from scenarios.drill.report.practice import due_times_by_slug
 
     when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
@@ -176,7 +176,7 @@ def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
 
 def _describe_resumable_drills() -> Iterable[str]:
     """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
-    from scenarios.drill.resumable import list_resumable
+    from scenarios.drill.engine.resumable import list_resumable
 
     for _, drill in list_resumable(drills_home()):
         until = time.strftime("%H:%M", time.localtime(drill.resumable_until_s))
@@ -188,7 +188,7 @@ def _describe_resumable_drills() -> Iterable[str]:
 
 def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     from scenarios.catalog import load_specs
-    from scenarios.drill.practice import due_times_by_slug, list_due_drills
+    from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
 
     now_s = time.time()
     when = due_times_by_slug(drills)
@@ -254,7 +254,7 @@ def _format_points(drill: SavedDrill, newest_rules_version: int) -> str:
 
 def _describe_incomparability(drill: SavedDrill, newest_rules_version: int) -> str:
     """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
-    from scenarios.drill.comparison import exclusion_reason
+    from scenarios.drill.report.comparison import exclusion_reason
 
     if not drill.has_final_score:
         return ""

@@ -43,7 +43,7 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
     """Run the Textual app. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
-    from scenarios.drill.resumable import list_resumable
+    from scenarios.drill.engine.resumable import list_resumable
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import build_app, run_app
     from tui.modes.drill.handle import open_sole_handle

@@ -19,11 +19,11 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform.processes import controlling_terminal
 from cluster.text.plaintext import mask_controls
 from scenarios.catalog import command_argument, load_incident, load_specs, pack_directory
-from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
-from scenarios.drill.checkpoints import claim_checkpoint
-from scenarios.drill.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
-from scenarios.drill.selection import find_seed
+from scenarios.drill.engine.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
+from scenarios.drill.engine.checkpoints import claim_checkpoint
+from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.engine.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
+from scenarios.drill.engine.selection import find_seed
 from tui.cli.drill.choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import print_progress

@@ -27,7 +27,7 @@ from cluster.text.escaping import escape_controls
 from cluster.text.output_files import write_atomically
 
 if TYPE_CHECKING:
-    from scenarios.drill.saved_drill import SavedDrill
+    from scenarios.drill.report.saved_drill import SavedDrill
 
 _STDIN_DESCRIPTOR = 0
 _STDOUT_DESCRIPTOR = 1

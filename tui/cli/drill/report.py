@@ -17,27 +17,27 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from cluster.text.plaintext import mask_controls
-from scenarios.drill.action_records import current_pins, last_diagnosis
-from scenarios.drill.debrief.change_notes import annotate_change, look_up_rating
-from scenarios.drill.debrief.diagnosis import (
+from scenarios.drill.effects import load_effects
+from scenarios.drill.engine.action_records import current_pins, last_diagnosis
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.debrief.change_notes import annotate_change, look_up_rating
+from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,
     describe_key_signal,
     explain_wrong_diagnosis,
     format_accepted_details,
 )
-from scenarios.drill.debrief.observed_effects import group_changes, list_observed_effects
-from scenarios.drill.debrief.score_breakdown import (
+from scenarios.drill.report.debrief.observed_effects import group_changes, list_observed_effects
+from scenarios.drill.report.debrief.score_breakdown import (
     describe_impact,
     explain_incomparability,
     explain_parts,
     explain_penalties,
 )
-from scenarios.drill.effects import load_effects
-from scenarios.drill.impact_units import ImpactMeter
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.participants import format_actor, list_participants
-from scenarios.drill.results import find_spec, spec_for_reports
-from scenarios.drill.saved_drill import SavedDrill
+from scenarios.drill.report.participants import format_actor, list_participants
+from scenarios.drill.report.results import find_spec, spec_for_reports
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home

@@ -24,7 +24,7 @@ import click
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.escaping import escape_controls
-from scenarios.drill.team import Member, Role, Team
+from scenarios.drill.engine.team import Member, Role, Team
 from tui.cli.dashboard import THREAD_SWITCH_INTERVAL_S
 from tui.cli.drill.output import is_background_job
 from tui.cli.idle_gc import collect_when_idle

@@ -18,10 +18,10 @@ from tui.cli.drill.output import is_terminal_lost
 from tui.cli.incident.options import print_progress
 
 if TYPE_CHECKING:
-    from scenarios.drill.actions import DrillAction
-    from scenarios.drill.log import DrillLog
-    from scenarios.drill.plan import Plan
-    from scenarios.drill.session import DrillSession
+    from scenarios.drill.engine.log import DrillLog
+    from scenarios.drill.engine.plan import Plan
+    from scenarios.drill.engine.session import DrillSession
+    from scenarios.drill.trainee.actions import DrillAction
     from tui.modes.drill.run import DrillOptions
 
 
@@ -35,10 +35,10 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
 
     `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
     """
-    from scenarios.drill.checkpoints import checkpointing
-    from scenarios.drill.factory import create_session
-    from scenarios.drill.history import save, score_and_save
-    from scenarios.drill.host_load import LoadProbes
+    from scenarios.drill.engine.checkpoints import checkpointing
+    from scenarios.drill.engine.factory import create_session
+    from scenarios.drill.engine.host_load import LoadProbes
+    from scenarios.drill.report.history import save, score_and_save
 
     spec = options.spec
     checkpoint = options.checkpoint
@@ -79,9 +79,9 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
 async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
     """Run the session and return its log. With `interactive`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
-    from scenarios.drill.attach import serve_drill
-    from scenarios.drill.queries import HELP
-    from scenarios.drill.text_prompt import TextPrompt
+    from scenarios.drill.engine.attach import serve_drill
+    from scenarios.drill.trainee.queries import HELP
+    from scenarios.drill.trainee.text_prompt import TextPrompt
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 

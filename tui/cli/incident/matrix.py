@@ -57,7 +57,7 @@ def command(
     seed. For some incidents, it also runs every combination of values for two related settings.
     """
     from scenarios.catalog import load_incident
-    from scenarios.drill.batch_result import SERVED_MIN
+    from scenarios.drill.engine.batch_result import SERVED_MIN
     from scenarios.records.outcome import variant_name
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
@@ -112,7 +112,7 @@ def _measure_mitigations(
 ) -> Effects:
     """Collect the effect of each mitigation from the finished runs in `rows`, and search for the minimal fix."""
     from scenarios.drill import effects as e
-    from scenarios.drill.releases import are_compatible
+    from scenarios.drill.engine.releases import are_compatible
     from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
 
     changes = {name_of_run(settings): settings for settings in skip_reason_by_run(spec)}

@@ -94,7 +94,7 @@ def command(
 
 def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> None:
     """Warn if the spec's `[drill]` table, which configures the on-call drill, does not fit what the runs recorded."""
-    from scenarios.drill.batch_result import SERVED_MIN
+    from scenarios.drill.engine.batch_result import SERVED_MIN
     from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
 
     if "ERROR" in (broken.verdict, fixed.verdict):

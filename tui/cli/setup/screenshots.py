@@ -129,7 +129,7 @@ def _capture_incident(shot: IncidentShot, runs_dir: Path, out_dir: Path) -> None
 
 async def _capture_drill(runs_dir: Path, out_dir: Path) -> None:
     """Run a real drill until its first alert, and capture the on-call console."""
-    from scenarios.drill.factory import load_drill_spec
+    from scenarios.drill.engine.factory import load_drill_spec
     from tui.modes.drill.handle import open_sole_handle
     from tui.modes.drill.run import VIEW_UPDATE_INTERVAL_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard

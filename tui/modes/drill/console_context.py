@@ -8,8 +8,8 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import Verb, to_display_name
-from scenarios.drill.queries import split_command
+from scenarios.drill.trainee.actions import Verb, to_display_name
+from scenarios.drill.trainee.queries import split_command
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import (
     CONSOLE_PANES,

@@ -18,9 +18,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from scenarios.drill.actions import Verb
-from scenarios.drill.queries import split_command
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.trainee.queries import split_command
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
 from tui.modes.drill.copy_text import selected_text
 from tui.modes.drill.dialog_controls import DialogControls

@@ -7,27 +7,27 @@ each batch (one run of the service's workload). The trainee mitigates the incide
 from __future__ import annotations
 
 from scenarios.catalog import command_argument
-from scenarios.drill.action_records import last_action
-from scenarios.drill.actions import Verb
-from scenarios.drill.batch_states import batch_state
-from scenarios.drill.debrief.diagnosis import (
+from scenarios.drill.effects import Effects, Measurement
+from scenarios.drill.engine.action_records import last_action
+from scenarios.drill.engine.batch_states import batch_state
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.setting_change import setting_name
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,
     explain_wrong_diagnosis,
     format_accepted_details,
     last_note,
 )
-from scenarios.drill.debrief.observed_effects import group_changes
-from scenarios.drill.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
-from scenarios.drill.debrief.timeline import build_timeline, list_injected_faults
-from scenarios.drill.effects import Effects, Measurement
-from scenarios.drill.impact_units import ImpactMeter
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import DrillLog
-from scenarios.drill.postmortem.action_items import list_action_items, list_untracked_fixes
-from scenarios.drill.postmortem.facts import IncidentFacts
-from scenarios.drill.rating import Rating
-from scenarios.drill.saved_drill import SavedDrill
-from scenarios.drill.setting_change import setting_name
+from scenarios.drill.report.debrief.observed_effects import group_changes
+from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
+from scenarios.drill.report.debrief.timeline import build_timeline, list_injected_faults
+from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
+from scenarios.drill.report.postmortem.facts import IncidentFacts
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import ImpactMeter
+from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (
     Debrief,

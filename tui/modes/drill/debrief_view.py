@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.drill.rating import Rating
-from scenarios.drill.score import AssessedPin
-from scenarios.drill.trends import BatchState
+from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.scoring.score import AssessedPin
+from scenarios.drill.trainee.trends import BatchState
 
 
 class DebriefedBatch(msgspec.Struct, frozen=True):

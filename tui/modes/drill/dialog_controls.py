@@ -6,8 +6,8 @@ the trainee types free text, such as a status update. Submitting either normally
 
 from __future__ import annotations
 
-from scenarios.drill.actions import LineId
-from scenarios.drill.overview import SEVERITIES
+from scenarios.drill.trainee.actions import LineId
+from scenarios.drill.trainee.overview import SEVERITIES
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.log_controls import LogControls
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS

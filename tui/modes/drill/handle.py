@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from scenarios.drill.search import SearchResult
+from scenarios.drill.trainee.search import SearchResult
 from tui.modes.drill.run import DrillRun
 from tui.modes.drill.view import BatchView, DrillView
 

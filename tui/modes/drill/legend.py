@@ -6,7 +6,7 @@ is one run of the service's workload.
 
 from __future__ import annotations
 
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.rendering import BATCH_GLYPHS
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.widgets.legend import Legend, Symbol

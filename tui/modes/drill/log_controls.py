@@ -6,8 +6,8 @@ An *event* is a kind of log line, as counted in the METRICS pane.
 
 from __future__ import annotations
 
-from scenarios.drill.actions import LineId
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.actions import LineId
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_searching_all_batches

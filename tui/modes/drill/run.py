@@ -24,34 +24,34 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.drill.action_records import last_diagnosis
-from scenarios.drill.actions import Verb, parse_action
-from scenarios.drill.alerting import list_alerts
-from scenarios.drill.attach import serve_drill
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.batch_states import batch_state
-from scenarios.drill.checkpoints import checkpointing
-from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
-from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.history import save, score_and_save
-from scenarios.drill.host_load import LoadProbes
-from scenarios.drill.impact_units import ImpactMeter
+from scenarios.drill.engine.action_records import last_diagnosis
+from scenarios.drill.engine.alerting import list_alerts
+from scenarios.drill.engine.attach import serve_drill
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.batch_states import batch_state
+from scenarios.drill.engine.checkpoints import checkpointing
+from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.engine.host_load import LoadProbes
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.plan import LEVELS, Plan
+from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.engine.resumable import ClaimedCheckpoint
+from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import DrillLog
-from scenarios.drill.log_archive import archive_logs
-from scenarios.drill.overview import describe_service
-from scenarios.drill.plan import LEVELS, Plan
-from scenarios.drill.postmortem import render_postmortem
-from scenarios.drill.recovery import clean_streak_start_s
-from scenarios.drill.resumable import ClaimedCheckpoint
-from scenarios.drill.saved_drill import SavedDrill
-from scenarios.drill.score import HINT_COST
-from scenarios.drill.search import SearchResult
-from scenarios.drill.session import DrillSession
-from scenarios.drill.targets import target_times
-from scenarios.drill.team import Member, Team
-from scenarios.drill.trends import BatchState
+from scenarios.drill.report.history import save, score_and_save
+from scenarios.drill.report.postmortem import render_postmortem
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import ImpactMeter
+from scenarios.drill.scoring.score import HINT_COST
+from scenarios.drill.scoring.targets import target_times
+from scenarios.drill.trainee.actions import Verb, parse_action
+from scenarios.drill.trainee.completion import complete_line, explain_line
+from scenarios.drill.trainee.log_archive import archive_logs
+from scenarios.drill.trainee.overview import describe_service
+from scenarios.drill.trainee.search import SearchResult
+from scenarios.drill.trainee.trends import BatchState
 from scenarios.run.runner import choose_seed
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from scenarios.spec.model import IncidentSpec

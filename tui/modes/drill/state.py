@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from scenarios.drill.log_lines import LogEntry
+from scenarios.drill.trainee.log_lines import LogEntry
 from tui.state import ModeState
 
 CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it

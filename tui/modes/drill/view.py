@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.drill.log_lines import LogEntry
-from scenarios.drill.observations import AlertState, BatchObservation, Change
-from scenarios.drill.search import SearchResult
-from scenarios.drill.trends import BatchState, ObservedBatch
+from scenarios.drill.trainee.log_lines import LogEntry
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
+from scenarios.drill.trainee.search import SearchResult
+from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.drill import ServiceOverview
 from tui.modes.drill.debrief_view import Debrief
 from tui.state import ModeView

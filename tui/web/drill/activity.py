@@ -13,9 +13,9 @@ from __future__ import annotations
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from scenarios.drill.batch_result import describe_batch
-from scenarios.drill.debrief.diagnosis import format_accepted_details
-from scenarios.drill.log import REPEAT_LABEL, DrillLog, is_repeat_alert
+from scenarios.drill.engine.batch_result import describe_batch
+from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, is_repeat_alert
+from scenarios.drill.report.debrief.diagnosis import format_accepted_details
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView

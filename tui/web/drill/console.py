@@ -25,7 +25,7 @@ from msgspec.structs import replace
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
-from scenarios.drill.team import Member, Role
+from scenarios.drill.engine.team import Member, Role
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell import reducer as r
 from tui.shell.controller import Context

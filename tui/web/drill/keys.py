@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.team import RESPONDERS_MAX
+from scenarios.drill.engine.team import RESPONDERS_MAX
 from tui.modes.drill import keys as drill_keys
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action

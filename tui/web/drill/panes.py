@@ -11,7 +11,7 @@ from itertools import chain
 
 from rich.cells import cell_len, set_cell_size
 
-from scenarios.drill.team import Role
+from scenarios.drill.engine.team import Role
 from tui.modes.drill.panes import console_narrator, debrief_narrator
 from tui.modes.drill.panes.rendering import format_minutes
 from tui.modes.drill.state import DrillState

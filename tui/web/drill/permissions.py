@@ -4,7 +4,7 @@
 read-only commands that a responder may type.
 
 A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
-until it is listed here. In addition, `scenarios.drill.team` checks the role for every command that changes the drill.
+until it is listed here. In addition, the drill's `team` module checks the role for every command that changes the drill.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from scenarios.drill.team import Role
+from scenarios.drill.engine.team import Role
 
 # The actions that affect only the user's own console, not the drill.
 _READING: Final = frozenset(

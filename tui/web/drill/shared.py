@@ -19,9 +19,9 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.instructor import Instructor
-from scenarios.drill.postmortem import render_postmortem, render_timeline
-from scenarios.drill.team import Member, NotPermitted, Role, Team
+from scenarios.drill.engine.instructor import Instructor
+from scenarios.drill.engine.team import Member, NotPermitted, Role, Team
+from scenarios.drill.report.postmortem import render_postmortem, render_timeline
 from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.view import DrillView
 from tui.shell.privacy import redact_paths

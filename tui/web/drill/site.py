@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from rich.color import Color
 
-from scenarios.drill.team import Member, Role
+from scenarios.drill.engine.team import Member, Role
 from tui.web.channel import Channel, RenderBudget
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.panes import ROLE_NAMES

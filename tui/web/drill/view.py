@@ -13,7 +13,7 @@ from typing import Literal
 
 import msgspec
 
-from scenarios.drill.team import Member, Role
+from scenarios.drill.engine.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 

@@ -10,9 +10,9 @@ from statistics import fmean
 
 import click
 
+from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring import score_drill
-from scenarios.drill.selection import SEEDED_SLUGS
+from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.evaluation.real import create_real_trainee
 from tests.scenarios.drill.evaluation.simulation import simulate
 from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, STRATEGIES

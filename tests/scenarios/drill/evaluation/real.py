@@ -8,11 +8,11 @@ from pathlib import Path
 
 import click
 
-from scenarios.drill.actions import DrillAction
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.log import DrillLog
-from scenarios.drill.plan import Plan
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.trainee.actions import DrillAction
 from scenarios.spec.model import IncidentSpec
 from tests.scenarios.drill.evaluation.strategies import Strategy, play
 from tests.scenarios.drill.evaluation.trainee import Trainee

@@ -14,20 +14,20 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.action_records import ActionOutcome, ActionRecord, current_pins, last_diagnosis
-from scenarios.drill.actions import DrillAction, LineId, Verb
-from scenarios.drill.batch_result import BatchResult
 from scenarios.drill.effects import Measurement, read_shipped
-from scenarios.drill.factory import load_drill_spec, plan_drill
-from scenarios.drill.ground_truth import GroundTruth
+from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_diagnosis
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.engine.releases import are_compatible, baseline_uses_fixed_variant
 from scenarios.drill.lab.driver import REPAIR_DURATION_S
 from scenarios.drill.lab.faults import pick_fault
 from scenarios.drill.lab.truth import build_lab_rubric
-from scenarios.drill.log import DrillLog
-from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.releases import are_compatible, baseline_uses_fixed_variant
-from scenarios.drill.rubric import build_rubric
-from scenarios.drill.scoring import CURRENT_RULES_VERSION
+from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
+from scenarios.drill.trainee.actions import DrillAction, LineId, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER

@@ -11,9 +11,9 @@ import random
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from scenarios.drill.actions import LineId, visible_processes
 from scenarios.drill.effects import load_minimal_fix
 from scenarios.drill.lab.faults import NODES, pick_fault
+from scenarios.drill.trainee.actions import LineId, visible_processes
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring import score_drill
-from scenarios.drill.selection import SEEDED_SLUGS
+from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.evaluation.simulation import simulate
 from tests.scenarios.drill.evaluation.strategies import Strategy
 

@@ -8,12 +8,12 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from scenarios.drill.actions import is_v1_script, parse_drill_script
-from scenarios.drill.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.plan import LEVELS
+from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.plan import LEVELS
-from scenarios.drill.scoring import score_drill
-from scenarios.drill.selection import SEEDED_SLUGS
+from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.trainee.actions import is_v1_script, parse_drill_script
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate

@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import DrillAction, parse_action
-from scenarios.drill.batch_result import BatchResult
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.plan import Plan
-from scenarios.drill.recovery import clean_streak_start_s
+from scenarios.drill.trainee.actions import DrillAction, parse_action
 from scenarios.spec.model import IncidentSpec
 
 

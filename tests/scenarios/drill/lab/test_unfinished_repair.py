@@ -8,15 +8,15 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, cast
 
-from scenarios.drill.actions import DrillAction, Verb
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.debrief.change_notes import annotate_change
-from scenarios.drill.factory import create_session
-from scenarios.drill.history import score_and_save
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import create_session
+from scenarios.drill.engine.plan import Batch
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.plan import Batch
-from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.report.debrief.change_notes import annotate_change
+from scenarios.drill.report.history import score_and_save
+from scenarios.drill.report.postmortem.facts import IncidentFacts
+from scenarios.drill.trainee.actions import DrillAction, Verb
 
 
 async def test_unfinished_repair_is_neither_helpful_nor_done(tmp_path: Path) -> None:

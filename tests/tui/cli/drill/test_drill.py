@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.drill import host_load
+from scenarios.drill.engine import host_load
 from scenarios.run import time_scale
 from tests.scenarios.drill.fakes import LoadSampledSession
 from tui.cli import run
@@ -25,7 +25,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setattr(time_scale, "measure_core_share", lambda: 1.0)
     monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
-        "scenarios.drill.factory.create_session",
+        "scenarios.drill.engine.factory.create_session",
         lambda card, plan, script, _runs, scale, _urls, tell, _blind: LoadSampledSession(
             card, plan, script, scale, tell
         ),

@@ -12,10 +12,10 @@ from typing import Any, cast
 import pytest
 
 from scenarios.catalog import load_specs
-from scenarios.drill.attach import RunningDrill, serve_drill
-from scenarios.drill.factory import create_session, plan_drill
-from scenarios.drill.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.selection import pick_incident
+from scenarios.drill.engine.attach import RunningDrill, serve_drill
+from scenarios.drill.engine.factory import create_session, plan_drill
+from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.engine.selection import pick_incident
 from tests.scenarios.faultline_runs import ROOT
 from tui.cli import run
 from tui.cli.drill import join as drill_join

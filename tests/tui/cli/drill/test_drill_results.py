@@ -12,10 +12,10 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.actions import Verb
-from scenarios.drill.history import load_all
-from scenarios.drill.log import Remark
-from scenarios.drill.saved_drill import SavedDrill, write
+from scenarios.drill.engine.log import Remark
+from scenarios.drill.report.history import load_all
+from scenarios.drill.report.saved_drill import SavedDrill, write
+from scenarios.drill.trainee.actions import Verb
 from tests.released.samples import SECOND
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
@@ -35,7 +35,7 @@ def workspace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(
-        "scenarios.drill.factory.create_session",
+        "scenarios.drill.engine.factory.create_session",
         lambda spec, plan, script, _runs, scale, _urls, listener, _blind: FakeSession(
             spec, plan, script, scale, listener
         ),
@@ -114,7 +114,7 @@ def test_result_is_written_and_printed_if_the_history_fails(monkeypatch: pytest.
     def fail(folder: Path, drill: SavedDrill) -> None:
         raise EnvironmentFailed("disk full")
 
-    monkeypatch.setattr("scenarios.drill.history.save", fail)
+    monkeypatch.setattr("scenarios.drill.report.history.save", fail)
     assert run([*DRILL, "--out", "ann.json", "--json"]) == ENVIRONMENT
     assert json.loads(capsys.readouterr().out) == json.loads(Path("ann.json").read_text())
 

@@ -13,13 +13,13 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.history import save
-from scenarios.drill.log import Remark
-from scenarios.drill.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
-from scenarios.drill.saved_drill import FORMAT, SavedDrill, write
-from scenarios.drill.scoring import score_drill
-from tests.scenarios.drill.test_history import drill
-from tests.scenarios.drill.test_scoring import log
+from scenarios.drill.engine.log import Remark
+from scenarios.drill.engine.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
+from scenarios.drill.report.history import save
+from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, write
+from scenarios.drill.scoring.scorer import score_drill
+from tests.scenarios.drill.report.test_history import drill
+from tests.scenarios.drill.scoring.test_scoring import log
 from tui.cli import run
 from tui.cli.drill.report import build_drill_json, format_drill_report
 from tui.cli.exits import GOOD, USAGE

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.effects import read_shipped
-from scenarios.drill.history import score_and_save
-from scenarios.drill.overview import describe_service
+from scenarios.drill.report.history import score_and_save
+from scenarios.drill.trainee.overview import describe_service
 from tests.tui.drill_views import CARD, EFFECTS, INVESTIGATING, QUIET, STARTING, batches, debriefed, finished_log
 from tests.tui.modes.drill.test_controller import Driver
 from tests.tui.row_text import joined_text

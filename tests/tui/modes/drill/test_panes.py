@@ -9,12 +9,12 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
-from scenarios.drill.log_lines import ObservedLine
-from scenarios.drill.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
-from scenarios.drill.rating import Rating
-from scenarios.drill.score import Reason
-from scenarios.drill.scoring import score_drill
-from scenarios.drill.trends import BatchState
+from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.scoring.score import Reason
+from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.trainee.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
+from scenarios.drill.trainee.trends import BatchState
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import (
     ACKNOWLEDGED,

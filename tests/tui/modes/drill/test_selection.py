@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill import search
-from scenarios.drill.search import SearchResult
+from scenarios.drill.trainee import search
+from scenarios.drill.trainee.search import SearchResult
 from tests.tui.drill_views import ACKNOWLEDGED, INVESTIGATING, batches
 from tests.tui.modes.drill.test_controller import Driver
 from tests.tui.row_text import joined_text

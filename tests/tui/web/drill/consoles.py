@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.team import Member
+from scenarios.drill.engine.team import Member
 from tests.tui.web.drill.stepped import SteppedDrill
 from tui.terminal.key_names import key_name
 from tui.web.drill.console import BrowserConsole

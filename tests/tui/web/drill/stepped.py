@@ -12,11 +12,11 @@ from unittest import mock
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.batch_result import BatchResult
-from scenarios.drill.factory import plan_drill
-from scenarios.drill.observations import BatchObservation
-from scenarios.drill.plan import Batch
-from scenarios.drill.team import Member, Role, Team
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import plan_drill
+from scenarios.drill.engine.plan import Batch
+from scenarios.drill.engine.team import Member, Role, Team
+from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.tui.drill_views import seen

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.drill.log import REPEAT_LABEL
+from scenarios.drill.engine.log import REPEAT_LABEL
 from tests.tui.drill_views import finished_log
 from tui.web.drill.activity import list_activity
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from scenarios.drill.history import load_all
+from scenarios.drill.report.history import load_all
 from tests.tui.web.browser import TIMEOUT_MS, Browser, screen_lines, wait_for_state, wait_for_text
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import CORRECT_LETTER, FIRST_AFFECTED, LEVEL, SEED, SPEC, SteppedDrill

@@ -12,7 +12,7 @@ import aiohttp
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.team import Member, Role
+from scenarios.drill.engine.team import Member, Role
 from tests.tui.metrics import scraping
 from tests.tui.web.client import connect
 from tests.tui.web.drill.host_process import run_host

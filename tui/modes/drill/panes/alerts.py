@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from itertools import chain
 
-from scenarios.drill.observations import AlertState
+from scenarios.drill.trainee.observations import AlertState
 from tui.modes.drill.panes.rendering import format_minutes, visible_rows
 from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState

@@ -5,7 +5,7 @@ The bar highlights the batch whose log is currently on screen.
 
 from __future__ import annotations
 
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

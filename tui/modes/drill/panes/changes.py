@@ -5,7 +5,7 @@ A *release* is a simulated deployment that changes a setting. It may or may not 
 
 from __future__ import annotations
 
-from scenarios.drill.observations import Change
+from scenarios.drill.trainee.observations import Change
 from tui.modes.drill.panes.rendering import format_minutes, is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

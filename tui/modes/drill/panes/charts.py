@@ -14,8 +14,8 @@ from itertools import pairwise
 from math import ceil
 from typing import NamedTuple
 
-from scenarios.drill.observations import Signal
-from scenarios.drill.trends import BatchState, SignalTrend, format_measurement, latest_measured_index
+from scenarios.drill.trainee.observations import Signal
+from scenarios.drill.trainee.trends import BatchState, SignalTrend, format_measurement, latest_measured_index
 from tui.modes.drill.panes.rendering import deviation_arrow
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span

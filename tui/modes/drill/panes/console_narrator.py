@@ -5,7 +5,7 @@ A *page* is an alert sent to the trainee. A *batch* is one run of the service's 
 
 from __future__ import annotations
 
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import NO_SELECTION, DrillState

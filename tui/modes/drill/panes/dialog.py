@@ -11,7 +11,7 @@ Invariant: a dialog never reveals whether a diagnosis is correct or whether a mi
 
 from __future__ import annotations
 
-from scenarios.drill.overview import SEVERITIES
+from scenarios.drill.trainee.overview import SEVERITIES
 from tui.modes.drill.panes import pins, service
 from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState

@@ -7,7 +7,7 @@ Enter on an event shows its log lines.
 
 from __future__ import annotations
 
-from scenarios.drill.trends import BatchState, EventTrend, baseline_observations, event_trends, signal_trends
+from scenarios.drill.trainee.trends import BatchState, EventTrend, baseline_observations, event_trends, signal_trends
 from tui.modes.drill.panes.charts import chart_rows
 from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_item_index
 from tui.modes.drill.view import DrillView

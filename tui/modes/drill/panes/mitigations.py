@@ -10,7 +10,7 @@ count appears beside the rating, and so does the share of requests served if the
 
 from __future__ import annotations
 
-from scenarios.drill.rating import Rating
+from scenarios.drill.scoring.rating import Rating
 from tui.modes.drill.debrief_view import Debrief, Mitigation, SettingEffect
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView

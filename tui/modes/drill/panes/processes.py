@@ -6,8 +6,8 @@ A log gap is the time between two consecutive log lines of a process. A gap that
 
 from __future__ import annotations
 
-from scenarios.drill.observations import ObservedProcess
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.observations import ObservedProcess
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_item_index
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.debrief_view import DebriefedBatch
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import CONSOLE_PANES, DEBRIEF_PANES, BatchView, DrillView

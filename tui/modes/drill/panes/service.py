@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.overview import describe_component
+from scenarios.drill.trainee.overview import describe_component
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import render_visible_blocks

@@ -6,7 +6,7 @@ trainee's actions. Below the table is a list of all events.
 
 from __future__ import annotations
 
-from scenarios.drill.trends import BatchState
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.panes.rendering import batch_status, format_minutes, visible_rows
 from tui.modes.drill.view import DrillView

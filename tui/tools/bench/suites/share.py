@@ -120,7 +120,7 @@ def measure(
         raise EnvironmentFailed(
             f"this benchmark needs aiohttp from the 'web' extra: {install_command('web', 'aiohttp')}"
         )
-    from scenarios.drill.factory import load_drill_spec
+    from scenarios.drill.engine.factory import load_drill_spec
     from tui.tools.bench.team_drill import SEED, build_team_report, measure_team_drill
 
     load_drill_spec(incident, SEED)  # rejects an unknown incident before anything is measured

@@ -1,0 +1,1 @@
+"""Plans and runs a drill: its batches, alerts, participants and checkpoints."""

@@ -1,0 +1,74 @@
+"""The result of a batch, which is one run of the service's workload in a drill."""
+
+from __future__ import annotations
+
+import msgspec
+
+from scenarios.drill.scoring.ground_truth import GroundTruth
+
+SERVED_MIN = 0.9  # a batch is `clean` only if it completes at least this share of the expected work
+
+
+class BatchResult(msgspec.Struct, frozen=True):
+    """The result of a completed batch. Times are seconds since the drill started.
+
+    Attributes:
+        affected: Whether the incident affected the batch. False for a baseline batch, which shows the healthy service.
+        settings: The settings that the batch ran with.
+        evidence_files: Prefixes of the log files that show the root cause.
+        served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
+        truth: The facts that the trainee's answers are scored against. They stay hidden until the drill ends.
+        host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
+    """
+
+    number: int
+    affected: bool = msgspec.field(name="struck")
+    began_s: float
+    ended_s: float
+    verdict: str
+    violations: int
+    settings: dict[str, str] = msgspec.field(name="toggles")
+    run_dir: str
+    evidence_files: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
+    served: float = 1.0
+    host_overloaded: bool = msgspec.field(default=False, name="busy")
+    truth: GroundTruth = GroundTruth()
+
+    @property
+    def clean(self) -> bool:
+        """Whether the batch had no violations and completed enough work."""
+        return self.served >= SERVED_MIN and self.has_no_violations
+
+    @property
+    def unserved_share(self) -> float:
+        """The share of the expected work that is missing, or 0 for a shortfall that `SERVED_MIN` tolerates."""
+        return 0.0 if self.served >= SERVED_MIN else 1 - self.served
+
+    @property
+    def has_no_violations(self) -> bool:
+        """Whether the incident's checker found nothing wrong, however little work the batch completed."""
+        # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
+        # at all.
+        return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
+
+    @property
+    def invalid(self) -> bool:
+        """Whether the result says nothing about the incident, so that the batch is not scored."""
+        is_failed_baseline = not self.affected and not self.clean
+        return self.host_overloaded or self.verdict == "ERROR" or is_failed_baseline
+
+
+def format_violations(count: int) -> str:
+    """Format a count as `1 violation` or `10 violations`."""
+    return f"{count} violation{'' if count == 1 else 's'}"
+
+
+def describe_batch(batch: BatchResult) -> str:
+    """Describe the result of a batch in a few words."""
+    if batch.host_overloaded:
+        return "not scored (host overloaded)"
+    if batch.invalid:
+        return "not scored (no valid result)"
+    if batch.violations or batch.clean:
+        return format_violations(batch.violations) if batch.violations else "clean"
+    return f"no violations, but only {batch.served:.0%} of requests served"

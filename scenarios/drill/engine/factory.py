@@ -1,0 +1,96 @@
+"""Builds the spec, plan and session (`DrillSession`) of an on-call drill.
+
+There are two kinds of drill: an incident from the catalog, and the lab drill, a fault in a five-node Raft cluster.
+
+The *spec* describes the incident. The *plan* holds the choices made for one seed, such as the candidate root causes
+that the trainee sees. The *session* runs the drill.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+
+from cluster.core.errors import UsageError
+from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.effects import is_measured_fix, read_shipped
+from scenarios.drill.engine.alerting import AlertMonitor
+from scenarios.drill.engine.driver import Driver
+from scenarios.drill.engine.incident_driver import IncidentDriver
+from scenarios.drill.engine.journal import Journal, Listener
+from scenarios.drill.engine.plan import Plan, plan_incident_drill
+from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.lab.alerts import LabAlertMonitor
+from scenarios.drill.lab.driver import LabDriver
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.plan import plan_lab_drill
+from scenarios.drill.lab.spec import build_spec
+from scenarios.drill.lab.truth import build_lab_rubric
+from scenarios.drill.scoring.impact_units import describe_batch_for_console
+from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.trainee.actions import DrillAction, is_v1_script
+from scenarios.drill.trainee.console import Console
+from scenarios.spec.model import IncidentSpec
+
+
+def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
+    """Return the incident spec for a drill. The lab drill's spec is generated from the seed.
+
+    Raise `UsageError` if the incident has no drill.
+    """
+    spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
+    if not spec.drill.diagnoses:
+        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/drill-spec.md)")
+    return spec
+
+
+def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+    """Plan a drill at the difficulty `level`. `batches` limits the runs of the workload; 0 uses the level's default."""
+    if spec.slug == LAB:
+        return plan_lab_drill(seed, level, batches)
+    measured = read_shipped(spec.slug)
+    harmless = measured.harmless if measured is not None else ()
+    helpful = measured.helpful_changes if measured is not None else ()
+    others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
+    return plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
+
+
+def create_session(
+    spec: IncidentSpec,
+    plan: Plan,
+    script: tuple[DrillAction, ...],
+    runs: Path,
+    scale: float,
+    backends: Mapping[str, tuple[str, ...]],
+    listener: Listener,
+    blind: bool = False,
+) -> DrillSession:
+    """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
+
+    Args:
+        script: The trainee's scripted actions, if any.
+        runs: The directory under which each run of the incident keeps its files.
+        scale: The time scale, by which all durations are multiplied.
+        backends: The URLs of external servers, by backend name.
+        blind: Whether the incident's name is hidden from the trainee.
+    """
+    journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
+    measured = None if spec.slug == LAB else read_shipped(spec.slug)
+    driver: Driver
+    if spec.slug == LAB:
+        rubric = build_lab_rubric(plan.seed, plan.level)
+        requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
+        driver = LabDriver(
+            spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_faulty_nodes=requires_faulty_nodes
+        )
+    else:
+        monitor = AlertMonitor(spec, scale, journal.page)
+        driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
+        rubric = build_rubric(spec, plan.level, measured)
+    session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
+    if measured is not None:
+        session.are_settings_a_fix = partial(is_measured_fix, spec, measured)
+    return session

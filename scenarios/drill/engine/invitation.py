@@ -1,0 +1,47 @@
+"""Invitations to an on-call drill, from an instructor who has chosen an incident and waits for a trainee.
+
+A drill's random seed determines its incident. The invitation holds such a seed, so that the trainee does not see
+the incident's name.
+
+An invitation is encoded in the name of a socket (`cluster.runtime.platform.named_sockets`), so it disappears with the
+instructor's process.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
+
+import msgspec
+
+from cluster.runtime.platform.named_sockets import named_socket
+from scenarios.drill.engine.attach import match_named_sockets
+
+_SOCKET_NAME_TEMPLATE: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
+
+
+class Invitation(msgspec.Struct, frozen=True):
+    """The offered drill. `level` is its difficulty. `batches` limits the runs of the workload; 0 uses the default."""
+
+    seed: int
+    level: int
+    batches: int
+
+
+@contextmanager
+def publish_invitation(invitation: Invitation) -> Iterator[None]:
+    """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
+    fields = msgspec.structs.asdict(invitation)
+    with named_socket(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=os.getpid(), **fields)):
+        yield
+
+
+def list_invitations() -> list[Invitation]:
+    """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
+    number = r"(\d+)"
+    found = match_named_sockets(
+        _SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number)
+    )
+    return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, groups)) for groups in found)]

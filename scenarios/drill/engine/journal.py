@@ -1,0 +1,146 @@
+"""The shared state of a running drill: its clock, the current batch and everything that has happened so far.
+
+In a drill, a trainee responds to an incident in a running service. A *batch* is one run of the service's workload. A
+batch is *affected* if it ran after the incident started, and *clean* if it had no violations and served enough
+requests.
+
+The session, the `Driver` that runs the batches, and the `Console` that performs the trainee's actions all use the same
+`Journal`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.batch_result import BatchResult, describe_batch
+from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
+from scenarios.drill.engine.plan import Batch, Plan
+from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.trainee.observations import BatchObservation
+from scenarios.records.outcome import AlertFired
+
+Listener = Callable[[str], None]
+
+
+class Journal:
+    """Records batches, actions, alerts and instructor remarks, and announces them to listeners as lines of text.
+
+    Attributes:
+        current_batch: The batch that is running, or the last one that ran.
+        is_batch_running: Whether `current_batch` is running.
+        batch_began_monotonic_s: When the latest batch started, on the monotonic clock; 0 before the first.
+        observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
+        paged: Set once the first alert has fired.
+    """
+
+    def __init__(self, listener: Listener, describe: Callable[[BatchResult], str] = describe_batch) -> None:
+        """Create an empty journal. `describe` summarizes the result of a batch for announcements."""
+        self._describe = describe
+        self.listeners = [listener]
+        self.current_batch: Batch | None = None
+        self.is_batch_running = False
+        self.batch_began_monotonic_s = 0.0
+        self.batches: list[BatchResult] = []
+        self.observations: list[BatchObservation] = []
+        self.actions: list[ActionRecord] = []
+        self.alerts: list[AlertFired] = []
+        self.remarks: list[Remark] = []
+        self.paged = asyncio.Event()
+        self._began_s = time.monotonic()
+        self._pauses: list[Pause] = []
+        self._ongoing_pause: Pause | None = None
+
+    def now_s(self) -> float:
+        """Return the seconds since the drill started, rounded to milliseconds."""
+        return round(time.monotonic() - self._began_s, 3)
+
+    def set_paused(self, paused: bool, actor: str = "") -> None:
+        """Stop (True) or restart (False) the scoring clock, which measures response times. `now_s` keeps running."""
+        self._pauses = [*self.pauses]
+        now_s = self.now_s()
+        self._ongoing_pause = Pause(now_s, now_s, actor or UNSET) if paused else None
+
+    @property
+    def pauses(self) -> tuple[Pause, ...]:
+        """The periods in which the scoring clock was stopped. A pause in progress ends at the present."""
+        ongoing = () if self._ongoing_pause is None else (replace(self._ongoing_pause, ended_s=self.now_s()),)
+        return (*self._pauses, *ongoing)
+
+    @property
+    def batch_offset_s(self) -> float:
+        """Seconds from the start of the drill to the start of the latest batch."""
+        return self.batch_began_monotonic_s - self._began_s
+
+    @property
+    def valid_affected_batches(self) -> list[BatchResult]:
+        """The completed batches that the incident affected and that have a valid result."""
+        return [batch for batch in self.batches if batch.affected and not batch.invalid]
+
+    @property
+    def recovered(self) -> bool:
+        """Whether enough consecutive batches were clean to resolve the incident."""
+        return clean_streak_start_s(self.valid_affected_batches) is not None
+
+    @property
+    def progress(self) -> str:
+        """A one-line summary of the last completed batch and whether another is running."""
+        last = "no completed batch yet"
+        if self.batches:
+            last = f"batch {self.batches[-1].number}: {self._describe(self.batches[-1])}"
+        return f"{last}; next batch running" if self.is_batch_running else last
+
+    def announce(self, text: str) -> None:
+        """Send a line of text to every listener."""
+        for listener in self.listeners:
+            listener(text)
+
+    def add_batch(self, result: BatchResult, observation: BatchObservation) -> None:
+        """Record a completed batch. The log lines of older batches are dropped; the driver can reload them."""
+        self.observations = [
+            *(replace(older, lines=()) for older in self.observations),
+            replace(observation, setup_s=result.began_s),
+        ]
+        self.batches.append(result)
+        self.is_batch_running = False
+        self.announce(f"batch {result.number}: {self._describe(result)}")
+
+    def add_action(self, record: ActionRecord) -> None:
+        self.actions.append(record)
+        self.announce(record.description)
+
+    def add_remark(self, kind: str, text: str, actor: str = "") -> None:
+        """Record an instructor's remark. Only hints are announced; the rest appear in the debrief."""
+        self.remarks.append(Remark(self.now_s(), kind, text, actor or UNSET))
+        if kind == "hint":
+            self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
+
+    def page(self, alert: AlertFired) -> None:
+        """Record an alert at the current time and announce it.
+
+        The announcement is labeled as a repeat if the same alert fired earlier, with no clean batch since. Otherwise it
+        is labeled as a page.
+        """
+        self.alerts.append(replace(alert, at_s=self.now_s()))
+        label = REPEAT_LABEL if is_repeat_alert(self.alerts[-1], self.alerts, self.batches) else "PAGE"
+        self.announce(f"{label}  {alert.name}: {alert.message}")
+        self.paged.set()
+
+    def restore(self, log: DrillLog, plan: Plan, observations: Sequence[BatchObservation]) -> None:
+        """Load an interrupted drill, with one observation per batch, and continue its clock."""
+        self.batches = [*log.batches]
+        self.actions = [*log.actions]
+        self.alerts = [*log.alerts]
+        self.remarks = [*log.remarks]
+        self._pauses = [*log.pauses]
+        if self.batches:
+            self.observations = [*(replace(older, lines=()) for older in observations[:-1]), observations[-1]]
+            self.current_batch = plan.batches[self.batches[-1].number - 1]
+        if self.alerts:
+            self.paged.set()
+        self._began_s = time.monotonic() - log.duration_s

@@ -1,0 +1,176 @@
+"""Defines `DrillLog`, the record of a drill from which its score is computed.
+
+The log holds the result of each batch (one run of the service's workload), the alerts, the trainee's actions, and the
+remarks and pauses of an instructor, if there was one.
+
+A batch's result counts *violations*, such as duplicate charges. The result can be *invalid*, for example because the
+machine was overloaded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+import msgspec
+from msgspec import UNSET, UnsetType
+
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.engine.team import Member
+from scenarios.records.outcome import AlertFired
+
+INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
+REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
+
+
+class Remark(msgspec.Struct, frozen=True):
+    """An entry that an instructor adds to the log: a hint, a note, or the command of a fault that was injected.
+
+    Attributes:
+        kind: "hint", "note" or "inject".
+        actor: In a team drill, the instructor's name.
+    """
+
+    at_s: float
+    kind: str
+    text: str
+    actor: str | UnsetType = UNSET
+
+    @property
+    def description(self) -> str:
+        """The remark as text, such as `[bob] instructor hint: check w1` if bob is the actor."""
+        text = f"instructor {self.kind}: {self.text}"
+        return f"[{self.actor}] {text}" if self.actor else text
+
+
+class Pause(msgspec.Struct, frozen=True):
+    """A period during which an instructor paused the drill, in seconds since the drill started.
+
+    In a team drill, `actor` is the instructor's name.
+    """
+
+    began_s: float
+    ended_s: float
+    actor: str | UnsetType = UNSET
+
+
+class Rubric(msgspec.Struct, frozen=True):
+    """What the scoring rules need to know about the incident.
+
+    A *change* is a new setting value (`fencing=on`) or the restart of a process (`restart=w1`).
+
+    Attributes:
+        ack_target_s, recovery_target_s: The incident's target times, before `DrillLog.target_multiplier` is applied.
+        detail_question: A question that only the logs can answer, such as "Which worker was paused?"; "" for none.
+        fixes: The known sets of changes that fix the incident.
+        helpful: The changes that are known to reduce the impact, belong to a fix or complete a post-mortem action item.
+        harmful: The changes that were measured to increase the impact when made alone.
+        neutral: The changes that were measured to have no effect when made alone.
+    """
+
+    ack_target_s: float = 0.0
+    recovery_target_s: float = 0.0
+    detail_question: str = ""
+    fixes: tuple[tuple[SettingChange, ...], ...] = ()
+    helpful: tuple[SettingChange, ...] = ()
+    harmful: tuple[SettingChange, ...] = ()
+    neutral: tuple[SettingChange, ...] = ()
+
+
+class DrillLog(msgspec.Struct, frozen=True):
+    """Everything that a drill is scored on. Times are seconds since the drill started.
+
+    Attributes:
+        actions: The trainee's actions.
+        unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
+        target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
+            for the speed at which the drill ran.
+        rules_version: The version of the scoring rules.
+        rubric: Used only by version 2 of the scoring rules.
+        pauses: The periods that do not count towards any response time.
+        is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
+            loses no points for omitting the commands that version 2 added.
+        team: The participants, if several people shared the drill.
+        skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
+    """
+
+    plan: Plan
+    batches: tuple[BatchResult, ...]
+    actions: tuple[ActionRecord, ...] = msgspec.field(name="deeds")
+    alerts: tuple[AlertFired, ...]
+    unmitigated_violations: int = msgspec.field(name="untouched")
+    target_multiplier: float = msgspec.field(default=1.0, name="pars")
+    remarks: tuple[Remark, ...] = ()
+    rules_version: int = msgspec.field(default=1, name="rules")
+    rubric: Rubric = Rubric()
+    pauses: tuple[Pause, ...] = ()
+    is_v1_script: bool = msgspec.field(default=False, name="basic_script")
+    team: tuple[Member, ...] | UnsetType = UNSET
+    skipped_script_lines: tuple[str, ...] = ()
+
+    @property
+    def members(self) -> tuple[Member, ...]:
+        """The participants of a team drill; empty in a solo drill."""
+        return self.team or ()
+
+    @property
+    def responders(self) -> tuple[str, ...]:
+        """The names of a team's commander and other responders; empty in a solo drill."""
+        return tuple(member.name for member in self.members if member.is_responder)
+
+    @property
+    def is_team_effort(self) -> bool:
+        """Whether several people responded, so that the score is not the result of any one of them."""
+        return len(self.responders) > 1
+
+    @property
+    def valid_affected_batches(self) -> list[BatchResult]:
+        """The batches that the incident affected and that have a valid result."""
+        return [batch for batch in self.batches if batch.affected and not batch.invalid]
+
+    def elapsed_s(self, from_s: float, to_s: float) -> float:
+        """Return the seconds between two moments, excluding pauses. The result is never negative."""
+        paused_s = sum(max(0.0, min(to_s, pause.ended_s) - max(from_s, pause.began_s)) for pause in self.pauses)
+        return max(0.0, to_s - from_s - paused_s)
+
+    def is_correct(self, diagnosis: ActionRecord | None) -> bool:
+        """Return whether a diagnosis names the true root cause."""
+        return diagnosis is not None and diagnosis.action.root_cause_id == self.plan.root_cause_id
+
+    @property
+    def duration_s(self) -> float:
+        """The time of the last recorded event."""
+        event_times = (
+            *(record.at_s for record in self.actions),
+            *(alert.at_s for alert in self.alerts),
+            *(remark.at_s for remark in self.remarks),
+            *(pause.ended_s for pause in self.pauses),
+        )
+        return max([0.0, *(batch.ended_s for batch in self.batches), *event_times])
+
+    @property
+    def has_injected_fault(self) -> bool:
+        """Whether an instructor injected a fault, which makes the score incomparable with others."""
+        return any(remark.kind == "inject" for remark in self.remarks)
+
+
+def is_repeat_alert(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence[BatchResult]) -> bool:
+    """Return whether the same alert fired earlier in `alerts`, and no batch since then has shown a healthy service."""
+    earlier = takewhile(lambda other: other is not alert, alerts)
+    previous_s = max((other.at_s for other in earlier if other.name == alert.name), default=None)
+    if previous_s is None:
+        return False
+    return not any(batch.clean and previous_s < batch.ended_s < alert.at_s for batch in batches)
+
+
+def unscored_reason(log: DrillLog, affected_batches: Sequence[BatchResult]) -> str:
+    """Return why the drill has no valid score, or "" if it has one."""
+    invalid_count = sum(batch.invalid for batch in log.batches)
+    all_affected_invalid = not affected_batches and any(batch.affected for batch in log.batches)
+    if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
+        counts = f"{invalid_count} of {len(log.batches)} batches had no valid result"
+        return f"the host was overloaded ({counts})" if any(batch.host_overloaded for batch in log.batches) else counts
+    return "" if affected_batches else "the drill ended before the incident started"

@@ -1,0 +1,33 @@
+"""Decides whether the service in an on-call drill has recovered.
+
+A drill runs the service's workload repeatedly, and each run is a *batch*. A batch is *clean* if it had no violations
+and completed enough work. The service has recovered if its last `RECOVERY_BATCHES` batches were clean.
+
+`affected_batches` are the batches since the incident began, oldest first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+from scenarios.drill.engine.batch_result import BatchResult
+
+RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
+
+
+def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | None:
+    """Return when the final streak of clean batches started, or None if it is shorter than `RECOVERY_BATCHES`."""
+    clean = final_clean_streak(affected_batches)
+    return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
+
+
+def final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchResult]:
+    """Return the clean batches at the end of the sequence."""
+    return [*takewhile(lambda batch: batch.clean, reversed(affected_batches))][::-1]
+
+
+def is_resolve_accepted(affected_batches: Sequence[BatchResult], at_s: float) -> bool:
+    """Return whether the trainee may resolve the incident at `at_s`: the latest completed batch must be clean."""
+    completed = [batch for batch in affected_batches if batch.ended_s <= at_s]
+    return bool(completed) and completed[-1].clean

@@ -1,0 +1,421 @@
+"""Runs an on-call drill from start to end. User interfaces observe and control the drill through `DrillSession`.
+
+The session runs the service's workload repeatedly, and each run is a *batch*. Meanwhile, it accepts the trainee's
+actions, such as `mitigate fencing on`, from a user interface or a script. A `Driver` runs the service, a `Console`
+performs the actions, and a `Journal` records what happens. The result is a `DrillLog`, a snapshot of the journal that
+is scored and saved.
+
+The score needs one batch that shows the incident without any mitigation. If the trainee acts too early for that, the
+session runs an extra batch at the end, the *unmitigated rerun*.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.drill.engine.action_records import ActionRecord, current_pins, last_action
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.changes import list_changes
+from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
+from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
+from scenarios.drill.engine.journal import Journal, Listener
+from scenarios.drill.engine.log import DrillLog, Remark, Rubric
+from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
+from scenarios.drill.engine.team import Member, Team
+from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
+from scenarios.drill.trainee.actions import (
+    TEXT_CHARS_MAX,
+    DrillAction,
+    Verb,
+    format_script_line,
+    is_v1_script,
+    to_display_name,
+)
+from scenarios.drill.trainee.console import RERUN_NOTICE, Console
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
+from scenarios.records.outcome import AlertFired
+
+MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the commander's final `resolve`
+
+
+class DrillSession:
+    """Runs the batches and the scripted actions until the incident is resolved or no batch is left.
+
+    Create a session with `scenarios.drill.engine.factory.create_session`.
+
+    Args:
+        plan: The batches to run, and the root causes from which the trainee chooses.
+        scale: The factor by which all durations are multiplied.
+        rubric: The incident's target times and known fixes, for the score.
+
+    Attributes:
+        interactive: Whether a trainee is present. If not, the drill does not wait for a `resolve` command: it ends
+            once the service has recovered and the script has finished.
+        are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
+            such settings, the session checks whether the host was short of CPU time.
+        is_rerunning_unmitigated: Whether the unmitigated rerun has started.
+        team: The participants of a team drill; empty in a solo drill.
+        instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        script: tuple[DrillAction, ...],
+        scale: float,
+        journal: Journal,
+        driver: Driver,
+        console: Console,
+        rubric: Rubric,
+    ) -> None:
+        self._plan = plan
+        self._script = script
+        self._unattempted_actions = list(script)
+        self._rejected_lines: list[str] = []
+        self._scale = scale
+        self._journal = journal
+        self._driver = driver
+        self._console = console
+        self._rubric = rubric
+        self._rules_version = CURRENT_RULES_VERSION
+        self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
+        self._may_start_batch.set()
+        self.interactive = False
+        self.load_probes = LoadProbes()
+        self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
+        self.is_rerunning_unmitigated = False
+        self.team = Team()
+        self.instructors: set[object] = set()
+        self._has_ended = False
+
+    # ---- running the drill
+
+    async def run(self) -> DrillLog:
+        """Run the drill to its end and return its log."""
+        async with self._driver.start():
+            async with asyncio.TaskGroup() as tasks:
+                script_task = tasks.create_task(self._run_script())
+                try:
+                    await self._run_batches(script_task)
+                finally:
+                    self._has_ended = True
+                    script_task.cancel()
+            self._driver.finish()
+            if self._driver.needs_unmitigated_rerun:
+                self.is_rerunning_unmitigated = True
+                self._journal.announce(f"drill finished; {RERUN_NOTICE}")
+            return self.log(await self._driver.measure_unmitigated_violations())
+
+    def restore(self, checkpoint: ClaimedCheckpoint) -> None:
+        """Restore an interrupted drill from its saved state. The batch that was interrupted will run again."""
+        observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
+        self._journal.restore(checkpoint.log, self._plan, observations)
+        self._rules_version = checkpoint.log.rules_version
+        self._rubric = checkpoint.log.rubric
+        if checkpoint.log.members:
+            self.team = Team(checkpoint.log.members)
+        self._console.restore_from_journal()
+        self._driver.restore(checkpoint)
+
+    def build_resume_state(self) -> ResumeState | None:
+        """Return the state, besides the log, that is needed to resume the drill; None if it cannot be resumed."""
+        return self._driver.build_resume_state() if self.interactive else None
+
+    def log(self, unmitigated_violations: int | None = None) -> DrillLog:
+        """Build the `DrillLog` so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
+        journal = self._journal
+        if unmitigated_violations is None:
+            unmitigated_violations = max((batch.violations for batch in journal.valid_affected_batches), default=0)
+        return DrillLog(
+            self._plan,
+            tuple(journal.batches),
+            tuple(journal.actions),
+            tuple(journal.alerts),
+            unmitigated_violations,
+            LEVELS[self._plan.level].target_multiplier * self._scale,
+            tuple(journal.remarks),
+            self._rules_version,
+            self._rubric,
+            journal.pauses,
+            not self.interactive and is_v1_script(self._script),
+            self.team.members or UNSET,
+            self._list_skipped_script_lines(),
+        )
+
+    def _list_skipped_script_lines(self) -> tuple[str, ...]:
+        never_ran = (
+            f"{format_script_line(action)}: "
+            + ("the drill ended first" if action.batch or self._journal.paged.is_set() else "no alert fired")
+            for action in self._unattempted_actions
+        )
+        return (*self._rejected_lines, *never_ran)
+
+    def _perform_scripted(self, action: DrillAction) -> None:
+        self._unattempted_actions.remove(action)
+        if error := self._console.perform_scripted(action):
+            self._rejected_lines.append(f"{format_script_line(action)}: {error}")
+
+    async def _run_script(self) -> None:
+        """Wait until the trainee is first paged, then perform each timed action of the script after its delay."""
+        await self._journal.paged.wait()
+        paged_s = time.monotonic()
+        for action in self._script:
+            if not action.batch:
+                await asyncio.sleep(max(0.0, paged_s + action.at_s * self._scale - time.monotonic()))
+                self._perform_scripted(action)
+
+    async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
+        interval_s = LEVELS[self._plan.level].batch_interval_s * self._scale
+        completed = self.batches[-1].number if self.batches else 0
+        for batch in self._plan.batches[completed:]:
+            began_s = time.monotonic()
+            for action in self._script:
+                if action.batch == batch.number:
+                    self._perform_scripted(action)
+            await self._may_start_batch.wait()
+            if self._is_finished(script_task):
+                return
+            await self._run_batch(batch)
+            if self._is_finished(script_task) or batch is self._plan.batches[-1]:
+                return
+            await self._wait_for_next_batch(began_s + interval_s)
+
+    def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
+        return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
+
+    async def _wait_for_next_batch(self, until_s: float) -> None:
+        """Sleep until the next batch is due or the trainee resolves the incident."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._console.resolved_event.wait(), max(0.0, until_s - time.monotonic()))
+
+    async def _run_batch(self, batch: Batch) -> None:
+        """Run a batch, and retry it once if it has no valid result and the incident is still open."""
+        self._journal.current_batch = batch
+        for _ in range(2):
+            self._journal.is_batch_running = True
+            result = await self._run_batch_and_sample_load(batch)
+            self._journal.add_batch(result, self._driver.observe())
+            if not result.invalid or self._console.resolved:
+                return
+
+    async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
+        """Run a batch while sampling the load on the host. Mark the result invalid if the host was overloaded."""
+        samples = LoadSamples()
+        has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
+        interventions = self._count_interventions()
+        async with asyncio.TaskGroup() as tasks:
+            sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=has_fix))
+            try:
+                result = await self._driver.run_batch(batch)
+            finally:
+                sampler.cancel()
+        # If an undisturbed batch failed despite a known fix while the host was busy, the service may have lacked CPU
+        # time. That counts as overload too.
+        was_starved = samples.was_cpu_busy() and not result.clean and self._count_interventions() == interventions
+        return replace(result, host_overloaded=was_starved or samples.were_timers_delayed(self._scale))
+
+    def _count_interventions(self) -> int:
+        """Count the restarts, immediate setting changes and injected faults, each of which can disturb a batch."""
+        restarts = sum(record.action.verb == Verb.RESTART for record in self.actions)
+        changes = sum(
+            record.action.verb == Verb.MITIGATE and record.result == APPLIED_IMMEDIATELY for record in self.actions
+        )
+        return restarts + changes + sum(remark.kind == "inject" for remark in self.remarks)
+
+    # ---- commands of the trainee and the instructor
+
+    def perform(self, action: DrillAction) -> str:
+        """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
+        return self._console.perform(action)
+
+    def perform_as(self, member: Member, action: DrillAction) -> str:
+        """Perform an action of a team member, like `perform`. Raise `NotPermitted` if the member's role forbids it."""
+        self.team.authorize(member, action.verb)
+        if action.verb != Verb.STATUS:
+            self._enforce_member_limits(member, action)
+        return self._console.perform(action, member.name)
+
+    def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
+        """Raise `UsageError` if a team member's action comes too late or exceeds a resource limit."""
+        command = to_display_name(action.verb)
+        if self._has_ended and action.verb != Verb.NOTE:  # the summary is written during the unmitigated rerun
+            raise UsageError(f"{command}: the drill has ended")
+        if action.verb == Verb.NOTE and (length := len(action.argument)) > TEXT_CHARS_MAX:
+            raise UsageError(f"{command}: the text has {length:,} characters; shorten it to {TEXT_CHARS_MAX}")
+        if action.verb in (Verb.PIN, Verb.UNPIN) and " " in action.argument:
+            # Finding a phrase can read every batch, which would stop all consoles for seconds.
+            raise UsageError(f"{command}: in a team drill, search with /, then select the line and press e")
+        if sum(record.actor == member.name for record in self.actions) < MEMBER_ACTIONS_MAX:
+            return
+        if action.verb != Verb.RESOLVE:
+            raise UsageError(f"{command}: you have reached the limit of {MEMBER_ACTIONS_MAX} actions in one drill")
+        # Only the commander can end the drill, so `resolve` must still work. To keep the log bounded, let through only
+        # the one that will be accepted.
+        if self._console.has_accepted_resolve:
+            raise UsageError(f"{command}: already accepted; the drill ends once the recovery is confirmed")
+        if not self._console.would_accept_resolve:
+            raise UsageError(f"{command}: the service has not recovered yet; try again after a clean request batch")
+
+    def add_remark(self, kind: str, text: str, actor: str = "") -> None:
+        """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
+        self._journal.add_remark(kind, text, actor)
+
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
+        """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
+        return self._driver.inject(line, on_result, actor)
+
+    def set_paused(self, paused: bool, actor: str = "") -> None:
+        """Pause (True) or resume (False) the drill on behalf of the instructor `actor`.
+
+        No batch starts during a pause, and the pause does not count towards the trainee's response times.
+        """
+        self._journal.set_paused(paused, actor)
+        if paused:
+            self._may_start_batch.clear()
+        else:
+            self._may_start_batch.set()
+
+    # ---- state for display
+
+    @property
+    def listeners(self) -> list[Listener]:
+        """The callbacks that receive a line of text for each event. Callers may add and remove entries."""
+        return self._journal.listeners
+
+    @property
+    def batches(self) -> list[BatchResult]:
+        return self._journal.batches
+
+    @property
+    def actions(self) -> list[ActionRecord]:
+        return self._journal.actions
+
+    @property
+    def alerts(self) -> list[AlertFired]:
+        return self._journal.alerts
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        """The present state of each alert that has fired."""
+        return self._driver.alert_states
+
+    @property
+    def remarks(self) -> list[Remark]:
+        return self._journal.remarks
+
+    @property
+    def now_s(self) -> float:
+        """The seconds since the drill started, including pauses."""
+        return self._journal.now_s()
+
+    @property
+    def pins(self) -> dict[str, str]:
+        """The log lines and files that the trainee has marked as evidence, oldest first.
+
+        A line's id, such as `4:ledger/payd:12` (batch:file:line), maps to its text. A file's name maps to "".
+        """
+        return {target: record.result for target, record in current_pins(self.actions).items()}
+
+    @property
+    def severity(self) -> int | None:
+        """The severity that the trainee set last."""
+        record = last_action(self.actions, Verb.SEVERITY)
+        return int(record.action.argument) if record is not None else None
+
+    @property
+    def status_updates(self) -> list[ActionRecord]:
+        """The trainee's status updates, oldest first."""
+        return [record for record in self.actions if record.action.verb == Verb.UPDATE]
+
+    @property
+    def detail_question(self) -> str:
+        """The follow-up question to the root cause, such as which node or key was affected; "" if there is none."""
+        return self._rubric.detail_question
+
+    @property
+    def detail_answer(self) -> str:
+        """The trainee's last answer to `detail_question`, or ""."""
+        record = last_action(self.actions, Verb.DETAIL)
+        return record.action.argument if record is not None else ""
+
+    @property
+    def current_batch(self) -> Batch | None:
+        """The batch that is running, or the last one that ran."""
+        return self._journal.current_batch
+
+    @property
+    def batch_began_monotonic_s(self) -> float:
+        """When the latest batch started."""
+        return self._journal.batch_began_monotonic_s
+
+    @property
+    def observations(self) -> list[BatchObservation]:
+        """What the trainee can see of each completed batch. Only the last one has its log lines."""
+        return self._journal.observations
+
+    @property
+    def live_observation(self) -> BatchObservation | None:
+        """The logs and metrics of the running batch so far, as the trainee sees them; None between batches."""
+        if not self._journal.is_batch_running:
+            return None
+        return replace(self._driver.observe(is_running=True), setup_s=self._journal.batch_offset_s)
+
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
+        """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
+        return self._driver.load_observation(batch)
+
+    def set_batch_loader(self, load_batch: Callable[[BatchResult], BatchObservation]) -> None:
+        """Make the `pin` command load older batches with `load_batch`, such as a cache, instead of from their files."""
+        self._console.load_batch = load_batch
+
+    @property
+    def log_files(self) -> tuple[str, ...]:
+        """The service's log files, which the trainee can mark as evidence."""
+        return self._console.log_files
+
+    @property
+    def progress(self) -> str:
+        """A one-line summary of the last completed batch and whether another is running."""
+        return self._journal.progress
+
+    @property
+    def status(self) -> str:
+        """The output of the `status` command."""
+        return self._console.status
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The service settings, including changes that apply from the next batch."""
+        return self._driver.settings
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The changes to the service so far, by the trainee and by releases (simulated deployments by other teams)."""
+        journal = self._journal
+        running = None
+        if journal.is_batch_running and journal.batch_began_monotonic_s:
+            running = round(journal.batch_offset_s, 3), self._driver.settings
+        return list_changes(journal.batches, journal.actions, running)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether an instructor has paused the drill."""
+        return not self._may_start_batch.is_set()
+
+    @property
+    def has_accepted_resolve(self) -> bool:
+        """Whether the trainee's last `resolve` was accepted. It is accepted only after a healthy batch."""
+        return self._console.has_accepted_resolve
+
+    @property
+    def needs_unmitigated_rerun(self) -> bool:
+        """Whether the drill will end with the unmitigated rerun."""
+        return self._driver.needs_unmitigated_rerun

@@ -1,0 +1,1 @@
+"""Saves, explains and compares finished drills."""

@@ -1,0 +1,64 @@
+"""Writes the note that follows each of the trainee's setting changes in a drill's report.
+
+An example is "needless; when tested alone: no effect". "needless" is the `Assessment` that the change received when the
+drill was scored. "no effect" is the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
+"""
+
+from __future__ import annotations
+
+from scenarios.drill.effects import Effects
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.scoring.score import Assessment
+
+_ASSESSMENT_TEXTS = {
+    Assessment.HELPFUL: "helpful",
+    Assessment.ROLLBACK: "rollback",
+    Assessment.REPEATED: "value used before",
+    Assessment.NEEDLESS: "needless",
+    Assessment.HARMFUL: "harmful",
+    Assessment.WRONG_REPAIR: "wrong repair",
+}
+
+
+def look_up_rating(effects: Effects | None, *changes: SettingChange) -> tuple[Rating | None, str]:
+    """Return how `changes` were rated when tested alone, and a note such as "71% served, 41% without it".
+
+    Return (None, "") if they were never tested.
+    """
+    if effects is not None:
+        for measurement in effects.single_change_runs:
+            if measurement.changes == changes:
+                return effects.classify(measurement), effects.describe_served(measurement)
+    return None, ""
+
+
+def was_clean_with(log: DrillLog, change: SettingChange) -> bool:
+    """Return whether any workload run during the incident started with `change` in effect and was *clean*.
+
+    A clean run has no violations and serves enough requests.
+    """
+    name, _, value = change.partition("=")
+    return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected_batches)
+
+
+def annotate_change(saved: SavedDrill, record: ActionRecord) -> str:
+    """Return the note for the setting change in `record`, or "" if nothing is known about the change."""
+    assessed = [
+        _ASSESSMENT_TEXTS[change.assessment]
+        for change in saved.score.changes
+        if saved.log.actions[change.action] is record
+    ]
+    if saved.log.rules_version > 1 and record.is_unfinished:  # version 1 recorded no outcomes
+        return "unfinished"
+    rating, served_note = look_up_rating(saved.effects, record.action.argument)
+    if rating is Rating.WORSENS and was_clean_with(saved.log, record.action.argument):
+        assessed.append(f"no impact with this drill's other settings; when tested alone: {rating.text}")
+    elif rating is Rating.PART_OF_FIX:
+        assessed.append(rating.text)
+    elif rating is not None:
+        assessed.append(f"when tested alone: {rating.text}{f' ({served_note})' if served_note else ''}")
+    return "; ".join(assessed)

@@ -1,0 +1,74 @@
+"""Explains how each release was related to a finished drill's incident.
+
+A release is a setting change that the drill makes itself, to simulate a deployment by another team.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import NamedTuple
+
+from scenarios.drill.engine.changes import list_changes
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.trainee.observations import Change
+
+
+class ReleaseRole(Enum):
+    """How a release is related to the incident."""
+
+    TRIGGER = auto()  # started the incident
+    COMPANION = auto()  # shipped with the trigger, but rolling it back does not reduce the impact
+    DECOY = auto()  # planned as a distraction, and has no effect
+    OTHER = auto()  # did not coincide with the start of the incident
+
+
+_ROLE_NOTES = {
+    ReleaseRole.TRIGGER: " (started the incident)",
+    ReleaseRole.COMPANION: " (shipped with the faulty release; the minimal fix does not revert it)",
+    ReleaseRole.DECOY: " (did not cause the incident)",
+    ReleaseRole.OTHER: "",
+}
+
+
+class ReleaseEvent(NamedTuple):
+    """Releases that happened at the same time and have the same role."""
+
+    at_s: float
+    settings: tuple[SettingChange, ...]
+    role: ReleaseRole
+
+
+def list_release_events(log: DrillLog) -> list[ReleaseEvent]:
+    """Return the drill's releases in time order, grouped into events."""
+    groups: dict[tuple[float, ReleaseRole], list[SettingChange]] = {}
+    for change in list_changes(log.batches, log.actions):
+        if change.author == "release":
+            groups.setdefault((change.at_s, _classify_release(log, change)), []).append(change.text)
+    return [ReleaseEvent(at_s, tuple(settings), role) for (at_s, role), settings in groups.items()]
+
+
+def _classify_release(log: DrillLog, release: Change) -> ReleaseRole:
+    plan = log.plan
+    if any(decoy.change == release.text for decoy in plan.decoys):
+        return ReleaseRole.DECOY
+    incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
+    if release.at_s != incident_start_s:
+        return ReleaseRole.OTHER
+    # If the plan does not say which of these releases matter, all of them count as triggers.
+    is_trigger = not plan.trigger_release_ids or plan.release_id(release.text) in plan.trigger_release_ids
+    return ReleaseRole.TRIGGER if is_trigger else ReleaseRole.COMPANION
+
+
+def format_release(log: DrillLog, release: ReleaseEvent) -> str:
+    """Format the ID and the setting of each release in the event."""
+    if log.rules_version == 1:
+        # Drills under version 1 of the scoring rules have no release IDs.
+        return f"release: {', '.join(release.settings)}"
+    names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
+    return f"{'release' if len(release.settings) == 1 else 'releases'} {names}"
+
+
+def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
+    """Format the event like `format_release`, and add its role in the incident."""
+    return format_release(log, release) + _ROLE_NOTES[release.role]

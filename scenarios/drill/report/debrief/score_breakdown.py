@@ -1,0 +1,134 @@
+"""Explains a drill's score in words.
+
+The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
+A drill repeats its workload in *batches*. A *target time* is how soon the trainee should acknowledge the alert or
+mitigate the incident.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.recovery import RECOVERY_BATCHES
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import ImpactMeter, format_count, list_unclean_batches
+from scenarios.drill.scoring.rules.v1 import RECOVERY_TARGET_FACTOR
+from scenarios.drill.scoring.score import (
+    ACK_PART,
+    DIAGNOSIS_PART,
+    EVIDENCE_PART,
+    HINT_COST,
+    IMPACT_PART,
+    PART_NAMES,
+    RECOVERY_PART,
+    Score,
+)
+from scenarios.drill.scoring.scorer import list_late_batches
+from scenarios.drill.scoring.targets import target_times
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.model import IncidentSpec
+
+
+class PartExplanation(NamedTuple):
+    """One part of a score, with the reason for its points."""
+
+    name: str
+    points: float
+    maximum: int
+    reason: str
+
+
+def explain_parts(saved: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
+    """Explain why each part of the score lost points. For a part without deductions, describe what the trainee did."""
+    score = saved.score
+    explanations = []
+    for part, maximum in score.max_points.items():
+        deductions = [deduction for deduction in score.deductions if deduction.part == part]
+        reason = "; ".join(
+            f"{deduction.text} (−{deduction.points:g})" if len(deductions) > 1 else deduction.text
+            for deduction in deductions
+        )
+        reason = reason or _describe_score_part(part, saved, spec.drill)
+        explanations.append(PartExplanation(PART_NAMES[part], score.parts[part], maximum, reason))
+    return explanations
+
+
+def explain_penalties(saved: SavedDrill) -> list[tuple[float, str]]:
+    """Return the points and the reason of each penalty."""
+    score = saved.score
+    if saved.log.rules_version == 1 and score.hints:
+        return [(HINT_COST * score.hints, format_count(score.hints, "hint"))]
+    return [(penalty.points, penalty.text) for penalty in score.penalties]
+
+
+def explain_incomparability(saved: SavedDrill) -> str:
+    """Return why a score cannot be compared with others under the same scoring rules, or "" if it can."""
+    if not saved.ended:
+        return "the drill was interrupted"
+    if saved.log.has_injected_fault:
+        return "an instructor injected a fault"
+    return saved.score.incomparable_reason
+
+
+def _describe_score_part(part: str, saved: SavedDrill, drill_spec: DrillSpec) -> str:
+    log = saved.log
+    score = saved.score
+    times = score.times
+    ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
+    if part == IMPACT_PART:
+        return describe_impact(log, score, drill_spec)
+    if part == RECOVERY_PART:
+        if not score.recovered:
+            return f"not recovered: needs {RECOVERY_BATCHES} consecutive clean batches"
+        if not log.alerts:
+            return "the service was healthy at the end, and no alert fired"
+        return _format_time_and_target("mitigated", times.recover_s, recovery_target_s)
+    if part == DIAGNOSIS_PART:
+        if not score.is_diagnosis_correct:
+            return "wrong root cause" if score.diagnosis else "no diagnosis"
+        return "correct root cause and detail" if score.is_detail_correct else "correct root cause"
+    if part == EVIDENCE_PART:
+        if score.pins:
+            return f"relevant pins: {sum(pin.relevant for pin in score.pins)} of {len(score.pins)}"
+        return "relevant log pinned" if score.parts[part] else "no relevant log line pinned"
+    if not log.alerts:
+        return "no alert fired"
+    if part == ACK_PART:
+        return _format_time_and_target("acknowledged", times.acknowledge_s, ack_target_s)
+    return "severity and status updates on time"
+
+
+def _target_times_s(log: DrillLog, drill_spec: DrillSpec) -> tuple[float, float]:
+    """Return the target times to acknowledge and to mitigate, under the drill's version of the scoring rules."""
+    if log.rules_version == 1:
+        recovery_s = RECOVERY_TARGET_FACTOR * drill_spec.target_recover_s
+        return drill_spec.target_ack_s * log.target_multiplier, recovery_s * log.target_multiplier
+    targets = target_times(log)
+    return targets.ack_s, targets.recovery_s
+
+
+def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float) -> str:
+    return f"never {event}" if elapsed_s is None else f"{event} after {elapsed_s:.0f} s (target {target_s:.0f} s)"
+
+
+def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
+    """Describe the customer impact, and how much of it came from batches that started after the target time."""
+    if not log.valid_affected_batches:
+        began = any(batch.affected for batch in log.batches)
+        return "no request batch could be scored during the incident" if began else "none recorded"
+    impacted = list_unclean_batches(log)
+    meter = ImpactMeter.for_drill(log, drill_spec)
+    text = meter.describe(impacted) if impacted else "none in the scored batches"
+    # Version 2 also charges for the ongoing impact of an unrecovered drill, which this sentence would not explain.
+    if impacted and log.alerts and (score.recovered or log.rules_version == 1):
+        ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
+        target = f"{ack_target_s if log.rules_version == 1 else recovery_target_s:.0f} s after the page"
+        late = [batch for batch in list_late_batches(log, drill_spec) if not batch.clean]
+        if not late:
+            text += f"; no batch with impact started more than {target}"
+        elif len(late) == len(impacted):
+            text += f"; every batch with impact started more than {target}"
+        else:
+            text += f"; batches that started more than {target} account for {meter.describe(late)}"
+    return text if score.recovered else f"{text}; no recovery was confirmed"

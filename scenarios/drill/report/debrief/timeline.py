@@ -1,0 +1,48 @@
+"""Lists the events of a finished on-call drill in time order: alerts, actions, workload results and deployments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.log import DrillLog, is_repeat_alert
+from scenarios.drill.report.debrief.releases import describe_release, list_release_events
+from scenarios.drill.scoring.impact_units import ImpactMeter
+from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
+from scenarios.records.outcome import AlertFired, fault_name
+from scenarios.spec.drill import DrillSpec
+
+
+def build_timeline(log: DrillLog, drill_spec: DrillSpec | None = None) -> list[tuple[float, str]]:
+    """Return the drill's events in order, as (seconds since the start, text).
+
+    With `drill_spec`, customer impact is stated in the incident's own unit, such as orders charged twice.
+    """
+    meter = ImpactMeter() if drill_spec is None else ImpactMeter.for_drill(log, drill_spec)
+    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_distinct_alerts(log)]
+    events += [(record.at_s, record.description) for record in log.actions]
+    events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
+    events += [(release.at_s, describe_release(log, release)) for release in list_release_events(log)]
+    events += [(remark.at_s, remark.description) for remark in log.remarks]
+    return sorted(events, key=lambda event: event[0])
+
+
+def list_distinct_alerts(log: DrillLog) -> Iterator[AlertFired]:
+    """Yield the alerts, except those that merely repeat an alert which had not cleared."""
+    return (alert for alert in log.alerts if not is_repeat_alert(alert, log.alerts, log.batches))
+
+
+def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
+    """Return the faults that the spec injected into a batch (one run of the workload), such as "pause w1"."""
+    if not batch.run_dir:  # as in a lab drill
+        return ()
+    try:
+        landed = [
+            line
+            for line in Records(Path(batch.run_dir)).fault_log()
+            if line.get("phase") == "landed" and line.get("on") != MANUAL_TRIGGER
+        ]
+        return tuple(dict.fromkeys(f"{fault_name(line['do'])} {line['target']}" for line in landed))
+    except RecordsDamaged:
+        return ()

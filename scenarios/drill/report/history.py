@@ -1,0 +1,66 @@
+"""The drill history: a directory with one JSON file for each of the most recent on-call drills."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.drill.effects import load_effects
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.resumable import describe_write_error, is_active_checkpoint
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.saved_drill import SavedDrill, format_version, read, write
+from scenarios.drill.scoring.scorer import score_drill
+from scenarios.spec.model import IncidentSpec
+
+SAVED_DRILLS_MAX = 1_000
+
+
+def save(folder: Path, drill: SavedDrill) -> Path:
+    """Save a drill, prune the history to `SAVED_DRILLS_MAX`, and return the path.
+
+    Raise `EnvironmentFailed` if the file cannot be written.
+    """
+    path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
+    write(path, drill)
+    for old in sorted(folder.glob("*-*-*.json"))[:-SAVED_DRILLS_MAX]:
+        old.unlink(missing_ok=True)
+    return path
+
+
+def score_and_save(
+    log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool, trainee: str = ""
+) -> SavedDrill:
+    """Score a finished drill, and save it unless `folder` is None.
+
+    `blind` records whether the incident's name was hidden from the trainee.
+    """
+    effects = None if spec.slug == LAB else load_effects(None, spec.slug)
+    score = score_drill(log, spec.drill)
+    drill = SavedDrill(format_version(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
+    if folder is not None:
+        save(folder, drill)
+    return drill
+
+
+def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
+    """Return the readable drills, oldest first, and one error message per unreadable file.
+
+    Drills that are running or can still be resumed are omitted. So are drills that were interrupted before the first
+    run of their workload finished.
+    """
+    found = list[SavedDrill]()
+    errors = list[str]()
+    for path in sorted(folder.glob("*.json")) if folder is not None else ():
+        if is_active_checkpoint(path):
+            continue
+        try:
+            drill = read(path)
+        except UsageError as error:
+            errors.append(str(error))
+        else:
+            found.append(replace(drill, stop_reason=drill.stop_reason or describe_write_error(path)))
+    return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors

@@ -1,0 +1,135 @@
+"""Counts and describes the customer impact of a drill, for example as "10 orders charged twice".
+
+A *drill* is an on-call exercise. It runs a service's workload repeatedly, and each run is a *batch*. The incident's
+*oracle* checks each batch for correctness violations. A batch is *clean* if it has no violations and completed enough
+of the expected work.
+
+An incident can define an *impact unit*, such as "orders charged twice". Otherwise, the impact is reported as a number
+of violations. Some units count an effect that is not a violation, such as delayed orders, so even a clean batch can
+have impact.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from enum import Enum, auto
+
+import msgspec
+
+from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.lab.faults import LAB
+from scenarios.spec.drill import DrillSpec
+from scenarios.verdict.metrics import expression_sources
+
+_DEFAULT_WORK_NOUN = "requests served"
+
+
+def format_count(count: int, singular: str, plural: str = "") -> str:
+    """Format a count with its noun: `1 batch`, `1,200 batches`. The plural defaults to the singular plus "s"."""
+    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
+
+
+def format_duration(seconds: float) -> str:
+    """Format a duration to the second: `45 s`, `2 min 5 s`."""
+    minutes, rest = divmod(round(seconds), 60)
+    if not minutes:
+        return f"{rest} s"
+    return f"{minutes} min {rest} s" if rest else f"{minutes} min"
+
+
+def list_unclean_batches(log: DrillLog) -> list[BatchResult]:
+    """Return the batches that the incident affected and that are not clean. Skip those without a valid result."""
+    return [batch for batch in log.valid_affected_batches if not batch.clean]
+
+
+class ImpactSource(Enum):
+    """Where an `ImpactMeter` gets its counts."""
+
+    VIOLATIONS = auto()  # the number of violations itself
+    DERIVED = auto()  # in the impact unit, computed from the violations
+    MEASURED = auto()  # in the impact unit, read from a metric that is independent of the violations
+
+
+class ImpactMeter(msgspec.Struct, frozen=True):
+    """Counts and describes customer impact in one unit.
+
+    Attributes:
+        singular, plural: The name of the unit, such as "order charged twice".
+        work_noun: What descriptions call the service's completed work, such as "requests served".
+    """
+
+    singular: str = "violation"
+    plural: str = "violations"
+    source: ImpactSource = ImpactSource.VIOLATIONS
+    work_noun: str = _DEFAULT_WORK_NOUN
+
+    @classmethod
+    def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
+        """Return the meter for all valid batches since the start of the incident. See `for_batches`."""
+        return cls.for_batches(log.valid_affected_batches, log.plan.slug, drill)
+
+    @classmethod
+    def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
+        """Choose the unit in which to count the impact of `batches`, and return a meter for it.
+
+        Use the incident's impact unit only if every batch with violations has a count in that unit. `slug` is the
+        incident's name.
+        """
+        unit = drill.impact
+        sources = expression_sources(drill.served.expression) if drill.served is not None else []
+        work = (
+            _DEFAULT_WORK_NOUN
+            if all(source.folder == "history" for source in sources)
+            else "the expected output produced"
+        )
+        if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
+            source = ImpactSource.MEASURED if unit.expression or unit.oracle_metric else ImpactSource.DERIVED
+            return cls(unit.one, unit.many, source, work)
+        if slug == LAB:
+            return cls("second with an alert firing", "seconds with an alert firing")
+        return cls(work_noun=work)
+
+    def count(self, batches: Iterable[BatchResult]) -> int:
+        if self.source is ImpactSource.VIOLATIONS:
+            return sum(batch.violations for batch in batches)
+        return sum(batch.truth.impact or 0 for batch in batches)
+
+    def format(self, count: int) -> str:
+        return format_count(count, self.singular, self.plural)
+
+    def describe(self, batches: Sequence[BatchResult]) -> str:
+        """Describe the total impact of batches, such as "10 orders charged twice, only 40% of requests served"."""
+        count = self.count(batches)
+        # The violations of a batch whose count is 0 are reported separately.
+        other = sum(batch.violations for batch in batches if not self.count([batch]))
+        shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
+        parts = [self.format(count)] if count or not (other or shares) else []
+        if other:
+            parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
+        if shares:
+            period = "" if len(batches) == 1 else " in the worst batch"
+            parts.append(f"only {min(shares):.0%} of {self.work_noun}{period}")
+        return ", ".join(parts)
+
+    def describe_batch(self, batch: BatchResult) -> str:
+        """Describe the result of one batch in a few words."""
+        if batch.invalid:
+            return f"not scored ({'host overloaded' if batch.host_overloaded else 'no valid result'})"
+        if not batch.clean:
+            return self.describe([batch])
+        return self.describe_clean([batch]) if self.count([batch]) else "clean"
+
+    def describe_clean(self, batches: Sequence[BatchResult]) -> str:
+        """Describe clean batches: "no impact", or "passed the correctness checks, with 3 delayed orders"."""
+        if count := self.count(batches):
+            return f"passed the correctness checks, with {self.format(count)}"
+        # If the count comes from a metric, do not claim "no impact": 0 may mean that the drill was saved by an earlier
+        # version of faultline, which did not measure the impact.
+        return "passed the correctness checks" if self.source is ImpactSource.MEASURED else "no impact"
+
+
+def describe_batch_for_console(slug: str, drill: DrillSpec, batch: BatchResult) -> str:
+    """Describe a batch while the drill is running. A clean batch is described only as "clean"."""
+    meter = ImpactMeter.for_batches([batch], slug, drill)
+    return "clean" if batch.clean and not batch.invalid else meter.describe_batch(batch)

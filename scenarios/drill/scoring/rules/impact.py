@@ -1,0 +1,96 @@
+"""Scores the customer impact of a drill under version 2 of the scoring rules.
+
+The service's workload runs repeatedly, and each run is a batch. The trainee has a *target time* to mitigate, counted
+from the first page. A batch that starts after that deadline is *late*. A batch's *relative impact* is 0 for a
+healthy service, and 1 if it is as bad as without any mitigation. The late batches cost this share of the points:
+
+    sum(relative impact * duration) / (IMPACT_BUDGET_FACTOR * target time)
+
+Further points are lost if the service has not recovered when the drill ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from statistics import fmean
+
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.scoring.score import IMPACT_PART, CustomerImpact, Deduction, Reason
+from scenarios.drill.scoring.targets import target_times
+
+# Bounds on the relative impact of a batch that had violations or served too few requests. The lower bound keeps a
+# partial mitigation from counting as a fix: one double payment per batch is still an incident.
+RELATIVE_IMPACT_MIN = 0.25
+RELATIVE_IMPACT_MAX = 2.0
+# With a target time of 180 s, all points are lost after 360 s at a relative impact of 1, or after 720 s at 0.5.
+IMPACT_BUDGET_FACTOR = 2
+
+
+def response_start_s(log: DrillLog) -> float:
+    """Return the time of the first page or, if no alert fired, the start of the incident."""
+    if log.alerts:
+        return log.alerts[0].at_s
+    return next((batch.began_s for batch in log.batches if batch.affected), log.duration_s)
+
+
+def relative_impact(log: DrillLog, batch: BatchResult) -> float:
+    """Return a batch's impact, where 1 is as bad as a batch without any mitigation.
+
+    The result is the larger of two ratios:
+    - The violations, relative to an unmitigated batch. For example, 5 violations instead of 10 give 0.5.
+    - The share of the requests that were not served.
+    """
+    return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)
+
+
+def list_late_batches(log: DrillLog) -> list[BatchResult]:
+    """Return the incident's batches that started after the target time to mitigate."""
+    start_s = response_start_s(log)
+    allowed_s = target_times(log).recovery_s
+    return [batch for batch in log.valid_affected_batches if log.elapsed_s(start_s, batch.began_s) >= allowed_s]
+
+
+def _late_impact_share(log: DrillLog) -> float:
+    """Return the share of the points that the late batches cost. It can exceed 1."""
+    counted = [batch for batch in list_late_batches(log) if not batch.clean]
+    next_start_s = {batch.began_s: following.began_s for batch, following in pairwise(log.batches)}
+    impact_s = sum(
+        max(RELATIVE_IMPACT_MIN, relative_impact(log, batch))
+        * log.elapsed_s(batch.began_s, next_start_s.get(batch.began_s, batch.ended_s))
+        for batch in counted
+    )
+    return impact_s / (IMPACT_BUDGET_FACTOR * target_times(log).recovery_s)
+
+
+def _unrecovered_share(log: DrillLog) -> float:
+    """Return the share of the points that is lost because the service has not recovered, or 0 if it has.
+
+    The impact of the last batch is assumed to continue.
+    """
+    affected = log.valid_affected_batches
+    if clean_streak_start_s(affected) is not None:
+        return 0.0
+    return max(RELATIVE_IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0
+
+
+def measure_customer_impact(log: DrillLog) -> CustomerImpact:
+    """Total the incident's violations, and average the relative impact of the late batches."""
+    batches = list_late_batches(log)
+    if not batches and clean_streak_start_s(log.valid_affected_batches) is None:
+        # The drill ended unrecovered before the deadline. Assume that the impact of its last batch continues.
+        batches = log.valid_affected_batches[-1:]
+    shares = [relative_impact(log, batch) for batch in batches]
+    violations = sum(batch.violations for batch in log.valid_affected_batches)
+    return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
+
+
+def impact_deductions(log: DrillLog, max_points: float) -> Iterator[Deduction]:
+    """Yield the deductions from the `max_points` that are available for customer impact."""
+    late = round(max_points * min(1.0, _late_impact_share(log)), 1)
+    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
+    yield Deduction(Reason.LATE_IMPACT, late, text, IMPACT_PART)
+    ongoing = min(max_points - late, max_points * _unrecovered_share(log))
+    yield Deduction(Reason.UNRECOVERED_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)

@@ -1,0 +1,336 @@
+"""Parses the commands of a drill's trainee into actions, which the `console` module then performs.
+
+In a drill, the trainee is paged for an incident in a service. The service runs its workload repeatedly, and each run is
+a batch. Commands are typed at the on-call console, or read from a script that also says when to perform them:
+
+    at 6 ack                             # 6 seconds after the page, acknowledge the page
+    at 8 severity 2
+    at 10 update Investigating           # post a status update
+    at 20 pin ledger/payd order-1003     # mark as evidence the last line of log ledger/payd that contains "order-1003"
+    at 25 diagnose expired_lock          # choose one of the offered root causes
+    at 26 detail w1                      # answer the incident's question, such as which node is affected
+    at 27 note w1 paused with the lock   # write the summary of the post-mortem
+    at 28 hint                           # get a hint, which costs points
+    at 30 mitigate fencing on            # change a setting of the service
+    at 32 restart payd                   # restart a process
+    at 40 status                         # print the state of the drill
+    batch 9 resolve                      # declare the incident over when the ninth batch starts
+
+Read-only commands such as `log` are handled by the `queries` module.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from enum import StrEnum
+
+import msgspec
+from msgspec.structs import force_setattr
+
+from cluster.commands.normalization import match_name
+from cluster.commands.quantities import parse_duration
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND
+from scenarios.drill.engine.choices import Choice
+from scenarios.drill.trainee.choice_matching import select_choice
+from scenarios.spec.backends import server_names
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.settings import parse_setting
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
+
+
+class Verb(StrEnum):
+    """The kinds of action. Each value is the *stored verb*, the word that saved drills contain."""
+
+    ACKNOWLEDGE = "take"
+    STATUS = "status"  # never recorded
+    PIN = "pin"
+    DIAGNOSE = "diagnose"
+    NOTE = "note"
+    HINT = "hint"
+    MITIGATE = "set"
+    RESTART = "restart"
+    RESOLVE = "over"
+    UNPIN = "unpin"
+    DETAIL = "detail"
+    SEVERITY = "severity"
+    UPDATE = "update"
+
+
+VERBS = tuple(verb.value for verb in Verb)
+# The verbs whose display name differs from the stored verb.
+_DISPLAY_NAMES: dict[str, str] = {Verb.ACKNOWLEDGE: "ack", Verb.MITIGATE: "mitigate", Verb.RESOLVE: "resolve"}
+# Typed command -> its stored verb, or a read-only command of `queries`.
+_ALIASES = {
+    "ack": Verb.ACKNOWLEDGE.value,
+    "acknowledge": Verb.ACKNOWLEDGE.value,
+    "mitigate": Verb.MITIGATE.value,
+    "resolve": Verb.RESOLVE.value,
+    "sev": Verb.SEVERITY.value,
+    "answers": "causes",
+    "logs": "log",
+    "grep": "find",
+    "search": "find",
+}
+_COMMAND_LINE = re.compile(
+    r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
+)
+_COMMENT = re.compile(r"(?:^|\s)#.*")
+_LOG_FILE = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
+_LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
+_SEVERITY_ARGUMENT = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
+_SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
+TEXT_CHARS_MAX = 500  # of a detail or a status update
+
+
+class LineId(msgspec.Struct, frozen=True):
+    """Identifies a log line by its batch, its file and its 1-based position in that file."""
+
+    batch: int
+    file: str
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.batch}:{self.file}:{self.number}"
+
+    @classmethod
+    def parse(cls, text: str) -> LineId | None:
+        """Parse `4:ledger/payd:12`. Return None for any other text."""
+        match = _LINE_ID.fullmatch(text)
+        return cls(int(match[1]), match[2], int(match[3])) if match else None
+
+
+class DrillAction(msgspec.Struct, frozen=True):
+    """A parsed command. Saved drills store `argument` as "what" and `root_cause_id` as "answer_id".
+
+    Attributes:
+        verb: The stored verb.
+        argument: Depends on the verb: a root cause's text, "SETTING=VALUE", a process, a severity or free text. For
+            `pin`, it is a `LineId`, a log file, or "FILE PHRASE", which the console replaces with a `LineId`.
+        at_s: In a script, the seconds after the first page at which to perform the action.
+        batch: In a script, the batch at whose start to perform the action instead; 0 for none.
+        root_cause_id: For a diagnosis, the id of the chosen root cause.
+    """
+
+    verb: str
+    argument: str = msgspec.field(default="", name="what")
+    at_s: float = 0.0
+    batch: int = 0
+    root_cause_id: str = msgspec.field(default="", name="answer_id")
+
+    def __post_init__(self) -> None:
+        # Drills saved before root causes had ids use the stored text as the id.
+        if self.verb == Verb.DIAGNOSE and not self.root_cause_id:
+            force_setattr(self, "root_cause_id", self.argument)
+
+
+def format_script_line(action: DrillAction) -> str:
+    """Return a scripted action as a line such as `at 30 mitigate fencing=on`."""
+    schedule = f"batch {action.batch}" if action.batch else f"at {action.at_s:g}"
+    return f"{schedule} {to_display_name(action.verb)} {action.root_cause_id or action.argument}".rstrip()
+
+
+def is_v1_script(script: Sequence[DrillAction]) -> bool:
+    """Return whether a script uses only commands that version 1 of the scoring rules had.
+
+    Such a script pins only whole files, and never uses `unpin`, `detail`, `severity` or `update`.
+    """
+    return bool(script) and not any(
+        action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
+        or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
+        for action in script
+    )
+
+
+class InvalidAction(UsageError):
+    """An invalid command. `column` is the 1-based position of the error in its line."""
+
+    def __init__(self, text: str, column: int) -> None:
+        super().__init__(text)
+        self.column = column
+
+
+def to_stored_verb(word: str) -> str:
+    """Convert a typed command to its stored verb, such as `ACK` to "take". Other words are only lowercased."""
+    if _SEVERITY_COMMAND.fullmatch(word):
+        return Verb.SEVERITY.value
+    return _ALIASES.get(word.lower(), word.lower())
+
+
+def to_display_name(word: str) -> str:
+    """Convert a command or a stored verb to the name that help and messages show, such as "take" to "ack"."""
+    verb = to_stored_verb(word)
+    return _DISPLAY_NAMES.get(verb, verb)
+
+
+def parse_drill_script(
+    text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
+) -> tuple[DrillAction, ...]:
+    """Parse a script into actions sorted by `at_s`. Raise one `UsageError` that lists all invalid lines.
+
+    `name` identifies the script in errors. `choices` are the root causes that the drill offers. A script may also use
+    one of `former_choices`, which earlier versions of faultline offered.
+    """
+    actions = list[DrillAction]()
+    errors = list[str]()
+    for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
+        command = _COMMENT.sub("", line)
+        if command.strip():
+            try:
+                actions.append(parse_action(command, spec, choices, scripted=True, former_choices=former_choices))
+            except InvalidAction as error:
+                errors.append(f"{name}:{number}:{error.column}: {error}")
+    if errors:
+        raise UsageError("\n".join(errors))
+    # Ties keep their file order. An action scheduled with `batch N` has an `at_s` of 0.
+    return tuple(sorted(actions, key=lambda action: action.at_s))
+
+
+def parse_action(
+    line: str,
+    spec: IncidentSpec,
+    choices: Sequence[Choice],
+    *,
+    scripted: bool = False,
+    former_choices: Sequence[Choice] = (),
+) -> DrillAction:
+    """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
+    match = _COMMAND_LINE.match(line)
+    assert match is not None, "a line with a word in it matches"
+    verb = to_stored_verb(match["verb"])
+    part = "verb"
+    try:
+        if verb not in VERBS:
+            names = [*map(to_display_name, VERBS)]
+            suggestion = did_you_mean(verb, [*VERBS, *names])
+            raise UsageError(f"unknown action {match['verb']!r}{suggestion}; expected one of {', '.join(names)}")
+        part = "time"
+        at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
+        part = "rest"
+        if verb == Verb.DIAGNOSE:
+            choice = select_choice(match["rest"] or "", choices, former_choices, scripted=scripted)
+            return DrillAction(verb, choice.text, at_s, batch, choice.id)
+        rest = match["rest"] or ""
+        if _SEVERITY_COMMAND.fullmatch(match["verb"]):  # `sev2` is both the command and its argument
+            rest = f"{match['verb']} {rest}".strip()
+        return DrillAction(verb, _ARGUMENT_PARSERS[verb](rest, spec), at_s, batch)
+    except UsageError as error:
+        raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
+
+
+def _parse_schedule(keyword: str, time: str | None) -> tuple[float, int]:
+    """Parse `at TIME` or `batch NUMBER` into (seconds after the page, batch number); the unused one is 0."""
+    if keyword != "batch":
+        return _parse_seconds(time) if time else 0.0, 0
+    if time is None or not time.isdecimal() or int(time) < 1:
+        raise UsageError(f"expected a batch number, not {time!r}")
+    return 0.0, int(time)
+
+
+def _parse_seconds(text: str) -> float:
+    """Parse a duration such as `30`, `30s` or `1m30s`."""
+    after_us = parse_duration(f"{text}s" if text[-1:].isdigit() else text)
+    if after_us is None or after_us < 0:
+        raise UsageError(f"invalid time {text!r}: expected a delay after the page, such as 30s or 1m30s")
+    return after_us / SECOND
+
+
+def _parse_no_argument(argument: str, spec: IncidentSpec) -> str:
+    if argument:
+        raise UsageError(f"unexpected argument {argument!r}: this command takes no arguments")
+    return ""
+
+
+def _parse_pin(argument: str, spec: IncidentSpec) -> str:
+    """Parse a `LineId`, or a log file (with or without `.jsonl`) and an optional phrase."""
+    if line_id := LineId.parse(argument):
+        return str(line_id)
+    file, _, phrase = " ".join(argument.split()).partition(" ")
+    file = file.removesuffix(".jsonl")
+    if not re.fullmatch(_LOG_FILE, file):
+        raise UsageError(
+            f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {argument!r}"
+        )
+    phrase = phrase.strip('"“”')
+    return f"{file} {phrase}".strip()
+
+
+def _parse_severity(argument: str, spec: IncidentSpec) -> str:
+    match = _SEVERITY_ARGUMENT.fullmatch(argument)
+    if match is None:
+        raise UsageError(f"severity: expected 1 (most severe), 2 or 3, not {argument!r}")
+    return match[1]
+
+
+def _parse_detail(argument: str, spec: IncidentSpec) -> str:
+    return _parse_text(argument, "detail", "your answer, such as a node, a key or a release")
+
+
+def _parse_update(argument: str, spec: IncidentSpec) -> str:
+    return _parse_text(argument, "update", "the text of a status update")
+
+
+def _parse_text(argument: str, command: str, expected: str) -> str:
+    text = " ".join(argument.strip('"“”').split())
+    if not text:
+        raise UsageError(f"{command}: expected {expected}")
+    if len(text) > TEXT_CHARS_MAX:
+        raise UsageError(f"{command}: the text has {len(text):,} characters; shorten it to {TEXT_CHARS_MAX}")
+    return text
+
+
+def _parse_note(argument: str, spec: IncidentSpec) -> str:
+    text = " ".join(argument.strip('"“”').split())
+    if not text:
+        raise UsageError("note: expected a one-sentence summary of the incident")
+    return text
+
+
+def _parse_setting(argument: str, spec: IncidentSpec) -> str:
+    """Parse `SETTING VALUE`. Errors reveal no more about the incident than the `settings` command does."""
+    text, _, value = argument.replace("=", " ").partition(" ")
+    # Sorted, because a spec tends to list the fix first.
+    adjustable = tuple(
+        msgspec.structs.replace(setting, values=tuple(sorted(setting.values)))
+        for setting in spec.settings
+        if not setting.configures_failure
+    )
+    names = sorted(setting.name for setting in adjustable)
+    if (name := match_name(text, names)) is None:
+        problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
+        raise UsageError(f"{problem}; choose from {', '.join(names)}")
+    return "=".join(parse_setting(msgspec.structs.replace(spec, settings=adjustable), f"{name}={value.strip()}"))
+
+
+def _parse_process(argument: str, spec: IncidentSpec) -> str:
+    known = visible_processes(spec)
+    if argument not in known:
+        problem = f"unknown process {argument!r}{did_you_mean(argument, known)}" if argument else "expected a process"
+        raise UsageError(f"{problem}; choose from {', '.join(known)}")
+    return argument
+
+
+def visible_processes(spec: IncidentSpec) -> tuple[str, ...]:
+    """Return the processes and backend servers that an operator can see. Link proxies are excluded."""
+    return (
+        *(proc.name for proc in spec.processes),
+        *(server for name, backend in spec.backends.items() for server in server_names(name, backend)),
+    )
+
+
+_ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
+    Verb.ACKNOWLEDGE: _parse_no_argument,
+    Verb.RESOLVE: _parse_no_argument,
+    Verb.HINT: _parse_no_argument,
+    Verb.PIN: _parse_pin,
+    Verb.UNPIN: _parse_pin,
+    Verb.DETAIL: _parse_detail,
+    Verb.SEVERITY: _parse_severity,
+    Verb.UPDATE: _parse_update,
+    Verb.NOTE: _parse_note,
+    Verb.MITIGATE: _parse_setting,
+    Verb.RESTART: _parse_process,
+    Verb.STATUS: _parse_no_argument,
+}

@@ -1,0 +1,213 @@
+"""The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
+
+The `Driver` runs the service's workload repeatedly, and each run is a batch. The `Journal` records what happens, and
+*announces* it to listeners as text.
+
+The `resolve` command declares the incident over. It is *accepted* if the latest batch was *clean*: the batch had no
+violations and completed enough work. The incident is *resolved* once a second clean batch has confirmed the recovery.
+
+The `pin` command marks a log line or a whole log file as evidence.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.driver import Driver
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.recovery import is_resolve_accepted
+from scenarios.drill.trainee.actions import DrillAction, LineId, Verb, to_display_name
+from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.trainee.observations import BatchObservation
+
+ALREADY_ACKNOWLEDGED = "already acknowledged"
+RERUN_NOTICE = "one more request batch will run without your mitigations, for comparison"
+_VERBS_REQUIRING_ALERT = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
+
+
+class Console:
+    """Applies actions through the driver and records them in the journal.
+
+    Attributes:
+        has_accepted_resolve: Whether the trainee's last `resolve` command was accepted.
+        resolved_event: Wakes the session if the incident is resolved while it waits for the next batch.
+        load_batch: Loads a completed batch's log lines. A UI that caches them sets this to avoid reading the files.
+    """
+
+    def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
+        self._journal = journal
+        self._driver = driver
+        self._hints = hints
+        self.has_accepted_resolve = False
+        self.resolved_event: asyncio.Event = asyncio.Event()
+        self.load_batch: Callable[[BatchResult], BatchObservation] | None = None
+
+    @property
+    def resolved(self) -> bool:
+        """Whether `resolve` was accepted and the recovery is confirmed."""
+        return self.has_accepted_resolve and self._journal.recovered
+
+    @property
+    def would_accept_resolve(self) -> bool:
+        """Whether a `resolve` command would be accepted now."""
+        affected = self._journal.valid_affected_batches
+        return bool(affected) and affected[-1].clean
+
+    @property
+    def status(self) -> str:
+        """The output of the `status` command: the last batch, the last alert and whether it was acknowledged."""
+        journal = self._journal
+        if not journal.alerts:
+            return f"{journal.progress}; no alerts"
+        acknowledged = any(record.action.verb == Verb.ACKNOWLEDGE for record in journal.actions)
+        state = "acknowledged" if acknowledged else "not acknowledged"
+        return f"{journal.progress}; last alert {journal.alerts[-1].name}, {state}"
+
+    @property
+    def log_files(self) -> tuple[str, ...]:
+        """The log files that have had records so far, and can therefore be pinned as evidence."""
+        observations = (*self._journal.observations, self._driver.observe())
+        return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
+
+    def perform(self, action: DrillAction, actor: str = "") -> str:
+        """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
+        if action.verb in _VERBS_REQUIRING_ALERT and not self._journal.paged.is_set():
+            raise UsageError(f"{to_display_name(action.verb)}: you have not been paged yet")
+        if reply := self.reply_without_recording(action):
+            return reply
+        effect = ""
+        outcome = ActionOutcome.NONE
+        if action.verb == Verb.MITIGATE:
+            effect = self._driver.apply_mitigation(action.argument)
+        elif action.verb == Verb.RESTART:
+            if any(process.name == action.argument and not process.up for process in self._driver.observe().processes):
+                outcome = ActionOutcome.RESTARTED_DOWN_PROCESS
+            effect = self._driver.restart(action.argument)
+        elif action.verb == Verb.RESOLVE:
+            effect = self._resolve()
+        elif action.verb == Verb.HINT:
+            action = replace(action, argument=self._next_hint())
+        elif action.verb == Verb.PIN:
+            target, effect = self._find_pin_target(action.argument)
+            action = replace(action, argument=target)
+        elif action.verb == Verb.UNPIN:
+            action = replace(action, argument=self._find_pin_to_remove(action.argument))
+        self._journal.add_action(
+            ActionRecord(self._journal.now_s(), action, effect, outcome=outcome, actor=actor or UNSET)
+        )
+        return effect
+
+    def reply_without_recording(self, action: DrillAction) -> str:
+        """Return the reply to an action that changes nothing: `status` or a repeated `ack`. Return "" for any other.
+
+        Such an action is neither recorded nor announced, so the caller shows the reply.
+        """
+        if action.verb == Verb.STATUS:
+            return self.status
+        if action.verb == Verb.ACKNOWLEDGE and (earlier := last_action(self._journal.actions, Verb.ACKNOWLEDGE)):
+            return f"{ALREADY_ACKNOWLEDGED} by {earlier.actor}" if earlier.actor else ALREADY_ACKNOWLEDGED
+        return ""
+
+    def perform_scripted(self, action: DrillAction) -> str:
+        """Perform an action from a script. Announce and return an error instead of raising, since it cannot retry."""
+        try:
+            if reply := self.reply_without_recording(action):
+                self._journal.announce(reply)
+            else:
+                self.perform(action)
+        except UsageError as error:
+            self._journal.announce(str(error))
+            return str(error)
+        return ""
+
+    def restore_from_journal(self) -> None:
+        """Recompute the console's state after the journal of an interrupted drill was loaded."""
+        request = last_action(self._journal.actions, Verb.RESOLVE)
+        self.has_accepted_resolve = request is not None and is_resolve_accepted(
+            self._journal.valid_affected_batches, request.at_s
+        )
+
+    def _find_pin_target(self, argument: str) -> tuple[str, str]:
+        """Convert the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.
+
+        Raise `UsageError` if there is no such line or file.
+        """
+        if line_id := LineId.parse(argument):
+            if line := self._find_line(line_id):
+                return argument, line.text
+            raise UsageError(f"pin: there is no log line {argument}; expected BATCH:FILE:LINE as shown in the log")
+        file, _, phrase = argument.partition(" ")
+        self._check_log_file(file)
+        if not phrase:
+            return file, ""
+        for number, lines in self._lines_by_batch():
+            for line in reversed(lines):
+                if line.file == file and line.mentions(phrase):
+                    return str(LineId(number, file, line.number)), line.text
+        raise UsageError(f"pin: no line of {file} contains {phrase!r}; try a shorter phrase")
+
+    def _find_line(self, line_id: LineId) -> ObservedLine | None:
+        lines = (line for _, batch_lines in self._lines_by_batch(line_id.batch) for line in batch_lines)
+        return next((line for line in lines if (line.file, line.number) == (line_id.file, line_id.number)), None)
+
+    def _lines_by_batch(self, batch_number: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
+        """Yield the number and log lines of each batch, newest first. With `batch_number`, yield only that batch."""
+        journal = self._journal
+        load_batch = self.load_batch or self._driver.load_observation
+        if (
+            journal.is_batch_running
+            and journal.current_batch is not None
+            and batch_number in (None, journal.current_batch.number)
+        ):
+            yield journal.current_batch.number, self._driver.observe().lines
+        for batch, observation in reversed([*zip(journal.batches, journal.observations, strict=False)]):
+            if batch_number in (None, batch.number):
+                yield batch.number, observation.lines or load_batch(batch).lines
+
+    def _find_pin_to_remove(self, argument: str) -> str:
+        """Return the latest pin that matches the argument of an `unpin` command. Raise `UsageError` if none does."""
+        pins = current_pins(self._journal.actions)
+        if argument in pins:
+            return argument
+        file, _, phrase = argument.partition(" ")
+        for target, record in reversed(pins.items()):
+            line_id = LineId.parse(target)
+            if line_id is None or line_id.file != file:
+                continue
+            if phrase.lower() in record.result.lower() or (
+                (line := self._find_line(line_id)) and line.mentions(phrase)
+            ):
+                return target
+        raise UsageError(f"unpin: {argument!r} is not pinned; pinned: {', '.join(pins) or 'nothing'}")
+
+    def _check_log_file(self, file: str) -> None:
+        known = self.log_files
+        if known and file not in known:
+            raise UsageError(f"unknown log file {file!r}{did_you_mean(file, known)}; choose from {', '.join(known)}")
+
+    def _next_hint(self) -> str:
+        given = sum(record.action.verb == Verb.HINT for record in self._journal.actions)
+        if given == len(self._hints):
+            raise UsageError("hint: you have used all the hints")
+        return self._hints[given]
+
+    def _resolve(self) -> str:
+        """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
+        self.has_accepted_resolve = self.would_accept_resolve
+        if not self.has_accepted_resolve:
+            return "rejected: the service has not recovered yet"
+        if not self._journal.recovered:
+            return "pending: waiting for a second clean request batch to confirm recovery"
+        comparison = f"; {RERUN_NOTICE}" if self._driver.needs_unmitigated_rerun else ""
+        if self._journal.is_batch_running:
+            return f"pending: waiting for the current request batch to confirm recovery{comparison}"
+        self.resolved_event.set()
+        return f"incident resolved{comparison}"

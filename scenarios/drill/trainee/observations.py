@@ -1,0 +1,157 @@
+"""What the trainee can see of the service during a drill: metrics, alerts, processes and changes.
+
+A drill runs the service's workload repeatedly, and each run is a batch. A `BatchObservation` holds what is visible of
+one batch, such as the lines that the process w1 logged and the batch's p99 latency.
+
+Invariant: these types hold only what an operator of the service could see. They never reveal the injected faults
+or failpoints, or how the incident's definition describes them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cached_property
+from itertools import compress
+from typing import Literal
+
+import msgspec
+
+from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, normalize_phrase
+
+NS = 1_000_000_000  # nanoseconds per second
+# The names of the signals that every service with clients has.
+TRAFFIC = "traffic"
+ERRORS = "errors"
+LATENCY = "p99 latency"
+
+
+class Signal(msgspec.Struct, frozen=True):
+    """One of the service's golden signals, such as traffic or latency, in one batch. None means "not measured".
+
+    Attributes:
+        unit: The suffix of a displayed value, such as " ms".
+        value: The value for the whole batch.
+        samples: One value for each second of the workload.
+    """
+
+    name: str
+    unit: str
+    value: float | None
+    samples: tuple[float | None, ...] = ()
+
+
+class AlertState(msgspec.Struct, frozen=True):
+    """The present state of an alert that has fired at least once.
+
+    Attributes:
+        message: The alert's text, which includes the measurement that last made it fire.
+        current: The latest measurement, if there is a newer one; otherwise None.
+    """
+
+    name: str
+    is_firing: bool
+    message: str
+    current: float | None = None
+
+    def describe(self, *, is_batch_running: bool) -> str:
+        """Return the message together with the current value."""
+        current = "" if self.current is None else f"{self.current:.1f}".removesuffix(".0")
+        if not self.is_firing:
+            return f"now {current}; was: {self.message}" if current else f"was: {self.message}"
+        when = "so far in this batch" if is_batch_running else "at the end of the batch"
+        return f"{self.message} ({current} {when})" if current else self.message
+
+
+class ObservedProcess(msgspec.Struct, frozen=True):
+    """The state of one process.
+
+    Attributes:
+        starts: How many times it was started.
+        longest_gap_s: The longest time between two of its log lines; None if it writes no log.
+    """
+
+    name: str
+    up: bool
+    pid: int
+    starts: int
+    longest_gap_s: float | None
+
+
+class Change(msgspec.Struct, frozen=True):
+    """A change to the service, made by the trainee or by a release (a simulated deployment by another team).
+
+    Attributes:
+        at_s: When it was made, in seconds since the drill started.
+        delayed_until_s: When it took effect, if that was later; otherwise 0.
+        actor: The name of the trainee who made it, if several trainees share the drill.
+    """
+
+    at_s: float
+    author: Literal["trainee", "release"]
+    text: str
+    delayed_until_s: float = 0.0
+    actor: str = ""
+
+    @property
+    def author_label(self) -> str:
+        """Name the author for display."""
+        return (self.actor or "you") if self.author == "trainee" else "release"
+
+    @property
+    def effective_s(self) -> float:
+        """When the change took effect."""
+        return max(self.at_s, self.delayed_until_s)
+
+
+class BatchObservation(msgspec.Struct, frozen=True, dict=True):
+    """Everything that the trainee can observe of one batch.
+
+    Attributes:
+        began_ns: When the workload started; 0 if it has not.
+        counts: How often each process logged each event type, under keys such as "payd charged".
+        files: The log files that are not empty.
+        setup_ns: When the batch was set up, on the same clock as the log lines.
+        setup_s: The same moment, in seconds since the drill started.
+    """
+
+    began_ns: int = 0
+    ended_ns: int = 0
+    lines: tuple[ObservedLine, ...] = ()  # in time order
+    processes: tuple[ObservedProcess, ...] = ()
+    counts: dict[str, int] = {}
+    files: tuple[str, ...] = ()
+    setup_ns: int = 0
+    setup_s: float = 0.0
+    signals: tuple[Signal, ...] = ()
+
+    def signal(self, name: str) -> Signal | None:
+        """Return the signal with this name, if the batch has it."""
+        return next((signal for signal in self.signals if signal.name == name), None)
+
+    def at_s(self, line: ObservedLine) -> float:
+        """Convert a line's timestamp to seconds since the drill started."""
+        return self.setup_s + (line.at_ns - self.setup_ns) / NS
+
+    def search_lines(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
+        """Return the lines that contain `phrase`, ignoring case. With `process`, search only that process's lines.
+
+        If both arguments are empty, omit the lines that are logged periodically, such as Raft state reports.
+        """
+        phrase = normalize_phrase(phrase)
+        if not phrase and not process:
+            return tuple(line for line in self.lines if not line.is_periodic)
+        found = compress(self.lines, [phrase in text for text in self._search_texts]) if phrase else self.lines
+        return tuple(line for line in found if line.process == process) if process else tuple(found)
+
+    @cached_property
+    def _search_texts(self) -> list[str]:
+        """The search text of each line. Scanning this list is several times faster than scanning the lines."""
+        return [line.search_text for line in self.lines]
+
+    def search_entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
+        """Search like `search_lines`, and convert the lines with `to_entries`."""
+        return self.to_entries(batch, self.search_lines(phrase, process))
+
+    def to_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
+        """Label each line with `batch`, the number of this batch, and with its time since the drill started."""
+        return tuple([LogEntry(batch, self.at_s(line), line) for line in lines])

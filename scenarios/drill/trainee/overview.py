@@ -1,0 +1,53 @@
+"""Describes a drill's service to the trainee: its components, their dependencies and the meaning of each severity.
+
+Invariant: the overview lists only processes that have run, so that it does not reveal what a mitigation would add.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from scenarios.drill.trainee.observations import BatchObservation
+from scenarios.spec.drill import Component, ServiceOverview
+
+SEVERITIES = {
+    1: "Critical: the service is down, or customers are losing money or data",
+    2: "Major: many requests fail, are slow or return wrong results",
+    3: "Minor: few customers are affected, or there is a workaround",
+}
+
+
+def describe_service(service: ServiceOverview | None, observations: Iterable[BatchObservation]) -> ServiceOverview:
+    """Return the overview `service`, limited to the processes that have run.
+
+    `service` comes from the incident spec, and `observations` holds what the trainee can see of each workload run.
+    Observed processes that the spec does not describe are listed last.
+    """
+    running = tuple(dict.fromkeys(process.name for batch in observations for process in batch.processes))
+    service = service or ServiceOverview(name="Service")
+    deployed = {
+        component.name: component
+        for component in service.components
+        if not component.processes or any(name in running for name in component.processes)
+    }
+    components = [
+        replace(
+            component,
+            processes=tuple(name for name in component.processes if name in running),
+            calls=tuple(name for name in component.calls if name in deployed),
+        )
+        for component in deployed.values()
+    ]
+    described = {name for component in components for name in component.processes}
+    if others := tuple(name for name in running if name not in described):
+        components.append(Component(name="other" if components else "processes", processes=others))
+    return replace(service, components=tuple(components))
+
+
+def describe_component(component: Component) -> str:
+    """Format a component's role and processes, such as `charges orders (w1, w2)`. Long lists are abbreviated."""
+    names = component.processes
+    processes = f"{names[0]} to {names[-1]}" if len(names) > 6 and component.role else ", ".join(names)
+    return f"{component.role} ({processes})" if component.role and processes else component.role or processes

@@ -1,0 +1,130 @@
+"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session.
+
+A query, such as `metrics` or `find`, only displays information. An action, such as acknowledging the alert, is
+recorded in the drill's log. A batch is one run of the service's workload.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cluster.core.errors import UsageError
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.alerting import list_alerts
+from scenarios.drill.engine.batch_states import observed_batches
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.engine.team import Member
+from scenarios.drill.trainee import queries
+from scenarios.drill.trainee.actions import Verb, parse_action
+from scenarios.drill.trainee.log_archive import archive_logs
+from scenarios.drill.trainee.overview import SEVERITIES, describe_service
+from scenarios.drill.trainee.trends import BatchState, ObservedBatch
+from scenarios.spec.model import IncidentSpec
+
+# Action -> (the next action to suggest, the suggestion's text). An action that was already taken is not suggested.
+_NEXT_STEPS: dict[str, tuple[Verb, str]] = {
+    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity. Type `severity` to list the levels."),
+    Verb.SEVERITY: (Verb.UPDATE, "Next, post a status update with `update TEXT`, and repeat it every few minutes."),
+    Verb.UPDATE: (Verb.PIN, "Investigate with `metrics` and `find`, and `pin` the lines that show the cause."),
+    Verb.RESOLVE: (Verb.NOTE, "Before the debrief, type `note TEXT` to summarize the root cause and your evidence."),
+}
+
+
+class TextPrompt:
+    """Executes typed lines. Create it before the session runs, so that it can keep each batch's log for searches.
+
+    In a team drill, the prompt acts as `member` and has only the permissions of that member's role.
+    """
+
+    def __init__(self, session: DrillSession, spec: IncidentSpec, plan: Plan, member: Member | None = None) -> None:
+        self._member = member
+        self._session = session
+        self._spec = spec
+        self._plan = plan
+        self._archive = archive_logs(session)
+        self._queries: dict[str, Callable[[str], list[str]]] = {
+            "help": lambda rest: queries.HELP.splitlines(),
+            "?": lambda rest: queries.HELP.splitlines(),
+            "service": lambda rest: self._query_service(),
+            "alerts": lambda rest: self._query_alerts(),
+            "metrics": lambda rest: queries.format_metrics(observed_batches(session), rest),
+            "ps": lambda rest: [
+                f"  {session.progress}",
+                *queries.format_processes(self._last_completed_batch().observation),
+            ],
+            "log": self._query_log,
+            "find": self._query_find,
+            "changes": lambda rest: queries.format_changes(session.changes, plan),
+            "settings": lambda rest: queries.format_settings(plan.ordered_settings(spec), session.settings),
+            "causes": lambda rest: [*queries.format_causes(plan), *self._format_detail_question()],
+            "pins": lambda rest: queries.format_pins(session.pins),
+        }
+        # Without an argument, these actions list their choices.
+        self._listings: dict[str, Callable[[], list[str]]] = {
+            Verb.PIN: lambda: [f"  {' '.join(self._last_completed_batch().observation.files)}"],
+            Verb.UNPIN: lambda: queries.format_pins(session.pins),
+            Verb.SEVERITY: lambda: [f"  {level}  {meaning}" for level, meaning in SEVERITIES.items()],
+            Verb.DETAIL: lambda: self._format_detail_question() or ["  this drill has no detail question"],
+        }
+
+    def execute(self, line: str) -> list[str]:
+        """Execute a line and return its output, with control characters escaped. Raise `UsageError` if it fails."""
+        verb, rest = queries.split_command(line)
+        if not verb:
+            output = [f"  {self._session.status}"]
+        elif verb in self._queries:
+            output = self._queries[verb](rest)
+        elif verb in self._listings and not rest:
+            output = self._listings[verb]()
+        else:
+            output = self._perform(line)
+        return list(map(escape_line, output))
+
+    def _perform(self, line: str) -> list[str]:
+        """Perform an action, and return a suggested next step, if any. The session reports the action itself."""
+        session = self._session
+        action = parse_action(line, self._spec, self._plan.choices)
+        recorded_count = len(session.actions)
+        result = session.perform(action) if self._member is None else session.perform_as(self._member, action)
+        if len(session.actions) == recorded_count:  # `status` and a repeated `ack` are not announced
+            return [f"  {result}"]
+        if action.verb == Verb.DIAGNOSE and not session.detail_answer:
+            return self._format_detail_question()
+        next_verb, suggestion = _NEXT_STEPS.get(action.verb, (action.verb, ""))
+        if self._member is not None and not self._member.may_perform(next_verb):
+            return []
+        return [] if any(record.action.verb == next_verb for record in session.actions) else [f"  {suggestion}"]
+
+    def _format_detail_question(self) -> list[str]:
+        question = self._session.detail_question
+        return [f"  {question} Answer with `detail TEXT`."] if question else []
+
+    def _query_service(self) -> list[str]:
+        observations = (batch.observation for batch in observed_batches(self._session))
+        return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.goal)
+
+    def _query_alerts(self) -> list[str]:
+        session = self._session
+        alerts = list_alerts(session.alerts, session.alert_states, session.batches)
+        return queries.format_alerts(alerts, is_batch_running=session.live_observation is not None)
+
+    def _last_completed_batch(self) -> ObservedBatch:
+        completed = [batch for batch in observed_batches(self._session) if batch.state != BatchState.RUNNING]
+        if not completed:
+            raise UsageError("no request batch has completed yet")
+        return completed[-1]
+
+    def _query_log(self, argument: str) -> list[str]:
+        name, _, phrase = argument.partition(" ")
+        batch = self._last_completed_batch()
+        return [f"  {self._session.progress}", *queries.format_log(batch, name, phrase)]
+
+    def _query_find(self, phrase: str) -> list[str]:
+        """Search the completed batches and the running one."""
+        session = self._session
+        result = self._archive.search(session.batches, phrase)
+        running = session.live_observation
+        if running is not None and session.current_batch is not None:
+            result = result.with_batch(session.current_batch.number, running)
+        return [f"  {session.progress}", *queries.format_search(result)]
