@@ -21,7 +21,7 @@ from collections.abc import Sequence
 
 from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register_checker import RegisterChecker
+from cluster.check.register.register_checker import RegisterChecker
 from cluster.check.violation import VIOLATED
 from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Pair, Roster

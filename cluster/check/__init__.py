@@ -3,7 +3,7 @@
 Entry points:
 - `live_checker` checks a history while it is recorded, and `history_checker` checks a complete one.
 - `formats` parses history files, and `operations` pairs their records into operations.
-- `witness` reduces a violation to a small counterexample.
+- `register` has the algorithms for one key, and `register.witness` reduces a violation to a small counterexample.
 - `workloads` checks sets, counters, logs, transactions and the other Maelstrom workloads.
 - `invariants` monitors node telemetry.
 

@@ -14,14 +14,14 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from cluster.check.initial_values import UNSTATED, infer_initial_values, normalize_initial_value
-from cluster.check.key_checker import KeyChecker
-from cluster.check.key_search import KeyResult
-from cluster.check.mixed_spellings import reject_mixed_spellings
 from cluster.check.models import Value, normalize_values
 from cluster.check.operations import Operation, Operations, Position
-from cluster.check.refusals import UnexplainedRefusal, find_unexplained_refusals
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.initial_values import UNSTATED, infer_initial_values, normalize_initial_value
+from cluster.check.register.key_checker import KeyChecker
+from cluster.check.register.key_search import KeyResult
+from cluster.check.register.mixed_spellings import reject_mixed_spellings
+from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
+from cluster.check.register.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 LINEARIZABLE = "linearizable"
@@ -63,7 +63,7 @@ class HistoryResult(msgspec.Struct, frozen=True):
         undecided: The reason for each key whose result is unknown.
         first_values: The keys that are linearizable only if they already had a value when the history
             began, each with the values that would fit.
-        unexplained_refusals: A warning; see `cluster.check.refusals`. Keys with a violation are left out.
+        unexplained_refusals: A warning; see `cluster.check.register.refusals`. Keys with a violation are left out.
         never_succeeded: A warning: the operation types that never succeeded, each with its number of completions.
     """
 

@@ -16,9 +16,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.check.bounds import Bounds
-from cluster.check.configuration import Value
-from cluster.check.incremental_checker import IncrementalChecker
+from cluster.check.register.bounds import Bounds
+from cluster.check.register.configuration import Value
+from cluster.check.register.incremental_checker import IncrementalChecker
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
 from cluster.telemetry.history_line import HistoryLine
 

@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.history_checker import LINEARIZABLE, STEPS_MAX, check_history
-from cluster.check.initial_values import UNSTATED
 from cluster.check.models import Value
 from cluster.check.operations import Operations, build_operations, build_operations_streaming
+from cluster.check.register.initial_values import UNSTATED
 from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.violation import UNKNOWN

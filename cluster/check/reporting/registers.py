@@ -13,8 +13,9 @@ from cluster.check.formats.records import MISNAMED_TIME_SUFFIX, UNKNOWN_FIELD_PR
 from cluster.check.history_checker import HistoryResult
 from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operations
-from cluster.check.reasons import Reason, ReasonKind
-from cluster.check.refusals import UnexplainedRefusal
+from cluster.check.register.reasons import Reason, ReasonKind
+from cluster.check.register.refusals import UnexplainedRefusal
+from cluster.check.register.witness import Witness, build_witness
 from cluster.check.reporting.witness_diagram import (
     DEFAULT_WIDTH,
     describe_operation,
@@ -23,7 +24,6 @@ from cluster.check.reporting.witness_diagram import (
     format_value,
     wrap_to_width,
 )
-from cluster.check.witness import Witness, build_witness
 
 _UNDECIDED_KEYS_SHOWN_MAX = 5
 # Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.

@@ -1,6 +1,6 @@
 """Draws a linearizability witness as text: one lane per process, followed by a table of the operations.
 
-A *witness* is a small set of operations on one key that cannot be linearized (see `cluster.check.witness`).
+A *witness* is a small set of operations on one key that cannot be linearized (see `cluster.check.register.witness`).
 
 A *history position* is the place of an invocation or a return in the order of events. A *lane* is one line of text.
 
@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from cluster.check.models import Value
-from cluster.check.witness import Witness, WitnessOperation
+from cluster.check.register.witness import Witness, WitnessOperation
 from cluster.text.wrapping import wrap_words
 
 DEFAULT_WIDTH = 80

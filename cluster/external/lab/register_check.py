@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from collections import Counter
 
-from cluster.check.bounds import Bounds
 from cluster.check.formats.jsonl import entries_of_recording
 from cluster.check.history_checker import LINEARIZABLE, check_history
 from cluster.check.live_checker import VIOLATIONS_MAX, LiveChecker
 from cluster.check.operations import Operation, build_operations
-from cluster.check.refusals import UnexplainedRefusal, find_unexplained_refusals
+from cluster.check.register.bounds import Bounds
+from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
+from cluster.check.register.witness import Witness, WitnessOperation, build_witness
 from cluster.check.violation import OK, VIOLATED, CheckStatus
-from cluster.check.witness import Witness, WitnessOperation, build_witness
 from cluster.external.lab.final_result import FinalResult, format_message_ids
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import CitedOperation

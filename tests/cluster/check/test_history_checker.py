@@ -10,9 +10,13 @@ import pytest
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
-from cluster.check import (
+from cluster.check import history_checker
+from cluster.check.formats import read
+from cluster.check.formats.entry import HistoryEntry, Malformed
+from cluster.check.history_checker import HistoryResult, check_history
+from cluster.check.operations import build_operations
+from cluster.check.register import (
     excerpt,
-    history_checker,
     indexed_history,
     key_checker,
     key_search,
@@ -21,13 +25,9 @@ from cluster.check import (
     register_checker,
     violation_locator,
 )
-from cluster.check.bounds import Bounds
-from cluster.check.formats import read
-from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.history_checker import HistoryResult, check_history
-from cluster.check.linearization_graph import LinearizationGraph
-from cluster.check.look_ahead import LookAhead
-from cluster.check.operations import build_operations
+from cluster.check.register.bounds import Bounds
+from cluster.check.register.linearization_graph import LinearizationGraph
+from cluster.check.register.look_ahead import LookAhead
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, random_history, small_histories
@@ -394,7 +394,7 @@ def test_hard_key_does_not_hide_a_violation_on_another() -> None:
 
 
 def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> None:
-    from cluster.check import burst
+    from cluster.check.register import burst
 
     for name, value in (
         ("HIGH_CONCURRENCY", -1),

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
-from cluster.check import register
 from cluster.check.live_checker import LiveChecker, check
+from cluster.check.register import register
 from cluster.core.errors import ProtocolError
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.histories import (

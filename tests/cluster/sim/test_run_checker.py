@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.check import register
+from cluster.check.register import register
 from cluster.sim.run_checker import HOT_KEYS_KEPT, RunChecker, ViolationFound
 from cluster.sim.setup import Setup
 from cluster.sim.world import World

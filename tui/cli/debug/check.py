@@ -18,8 +18,8 @@ import msgspec
 
 from cluster.check.formats import FORMATS
 from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
-from cluster.check.initial_values import UNSTATED, parse_initial_value
 from cluster.check.operations import MODELS
+from cluster.check.register.initial_values import UNSTATED, parse_initial_value
 from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
 from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
 from cluster.check.reporting.workloads import WorkloadReport

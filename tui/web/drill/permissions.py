@@ -4,7 +4,7 @@
 read-only commands that a responder may type.
 
 A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
-until it is listed here. In addition, the drill's `team` module checks the role for every command that changes the drill.
+until it is listed here. In addition, `drill.engine.team` checks the role for every command that changes the drill.
 """
 
 from __future__ import annotations

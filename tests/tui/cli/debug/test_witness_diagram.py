@@ -9,8 +9,8 @@ import pytest
 from cluster.check.formats import read
 from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
+from cluster.check.register.witness import Witness, build_witness
 from cluster.check.reporting.witness_diagram import VALUE_CHARS_MAX, draw_witness
-from cluster.check.witness import Witness, build_witness
 
 
 def stale(old: str, new: str, process: str = "7") -> Witness:

@@ -17,13 +17,13 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Sequence
 
-from cluster.check.append_content import to_content
-from cluster.check.indexed_history import IndexedHistory, SearchNode
-from cluster.check.last_observers import OBSERVED_UNTIL_END, LastObservers
-from cluster.check.look_ahead import LookAhead
 from cluster.check.models import UNOBSERVABLE, Value, apply_mutation, can_take_effect, observed_value
 from cluster.check.operations import Operation
-from cluster.check.search import Search
+from cluster.check.register.append_content import to_content
+from cluster.check.register.indexed_history import IndexedHistory, SearchNode
+from cluster.check.register.last_observers import OBSERVED_UNTIL_END, LastObservers
+from cluster.check.register.look_ahead import LookAhead
+from cluster.check.register.search import Search
 
 # How many nodes `LinearizationSearch.advance` visits before it checks its step limit again.
 _SLICE_STEPS = 50

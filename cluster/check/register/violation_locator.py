@@ -15,11 +15,11 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Sequence
 
-from cluster.check.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
-from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
 from cluster.check.models import Value, has_append
 from cluster.check.operations import Operation, Position, history_prefix
-from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
+from cluster.check.register.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
+from cluster.check.register.linearization_graph import LinearizationGraph, LinearizationSearch
+from cluster.check.register.search import SearchLimitExceeded, find_shortest_failing_prefix
 
 _SHORT_HISTORY_OPERATIONS_MAX = 1_000
 _PREFIX_STEPS_MAX = 2_000  # the maximum number of search steps for one prefix of a short history

@@ -20,7 +20,10 @@ from collections.abc import Sequence
 
 import msgspec
 
-from cluster.check.excerpt import (
+from cluster.check.history_checker import KeyViolation
+from cluster.check.models import Value, observed_value
+from cluster.check.operations import NEVER, Operation, history_prefix
+from cluster.check.register.excerpt import (
     BudgetedChecker,
     Excerpt,
     build_excerpt,
@@ -28,12 +31,9 @@ from cluster.check.excerpt import (
     drop_unobserved,
     prove_stale_read,
 )
-from cluster.check.history_checker import KeyViolation
-from cluster.check.models import Value, observed_value
-from cluster.check.operations import NEVER, Operation, history_prefix
-from cluster.check.reasons import Reason, ReasonKind, find_reason
-from cluster.check.search import SearchLimitExceeded
-from cluster.check.witness_values import find_possible_values, find_value_before
+from cluster.check.register.reasons import Reason, ReasonKind, find_reason
+from cluster.check.register.search import SearchLimitExceeded
+from cluster.check.register.witness_values import find_possible_values, find_value_before
 
 _UNPROVEN_CONTEXT_OPERATIONS = 8  # the operations shown before the culprit in an unproven witness
 _EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)  # operations before the culprit, in each successive excerpt

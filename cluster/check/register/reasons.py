@@ -12,10 +12,10 @@ from enum import StrEnum
 
 import msgspec
 
-from cluster.check.append_content import to_content
 from cluster.check.history_checker import KeyViolation
 from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operation
+from cluster.check.register.append_content import to_content
 
 
 class ReasonKind(StrEnum):

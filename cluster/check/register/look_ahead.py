@@ -12,10 +12,10 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import NamedTuple
 
-from cluster.check.append_content import Content, may_become, may_contribute_to, to_content
-from cluster.check.indexed_history import IndexedHistory, SearchNode
 from cluster.check.models import observed_value
 from cluster.check.operations import Operation
+from cluster.check.register.append_content import Content, may_become, may_contribute_to, to_content
+from cluster.check.register.indexed_history import IndexedHistory, SearchNode
 
 _OBSERVERS_MAX = 64  # the maximum number of observers to test for one partial linearization
 _MUTATIONS_PER_STEP = 50  # examining this many mutations costs as much as one step of the search

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from cluster.check.register_operations import RegisterOp
+from cluster.check.register.register_operations import RegisterOp
 from cluster.check.violation import Violation
 from cluster.core.types import SECOND
 from cluster.telemetry.violations import ViolationDetail

@@ -20,18 +20,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.check.configuration import Configuration, ConfigurationSet, Value, canonicalize, split_bits
-from cluster.check.dominance import DominanceFilter
-from cluster.check.register_operations import PendingOperations, RegisterOp
-from cluster.check.register_transitions import linearize_backdated, linearize_now
-from cluster.check.search import SearchLimitExceeded, StepCounter
+from cluster.check.register.configuration import Configuration, ConfigurationSet, Value, canonicalize, split_bits
+from cluster.check.register.dominance import DominanceFilter
+from cluster.check.register.register_operations import PendingOperations, RegisterOp
+from cluster.check.register.register_transitions import linearize_backdated, linearize_now
+from cluster.check.register.search import SearchLimitExceeded, StepCounter
 
 # Exceeding either of these limits raises `SearchLimitExceeded`.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000  # the configurations visited for one completion
 
 # With more than `HIGH_CONCURRENCY` operations in progress, both limits are lower. It is then cheaper to give up early,
-# so that the caller searches for a single linearization instead (see `cluster.check.burst`).
+# so that the caller searches for a single linearization instead (see `burst`).
 HIGH_CONCURRENCY = 32
 HIGH_CONCURRENCY_CONFIGS_MAX = 64
 HIGH_CONCURRENCY_STEPS_MAX = 500

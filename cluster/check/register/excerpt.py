@@ -22,13 +22,13 @@ from copy import copy
 
 import msgspec
 
-from cluster.check.append_content import may_contribute_to, to_content
-from cluster.check.initial_values import infer_initial_values
-from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch, ValueCollectingGraph
 from cluster.check.models import UNOBSERVABLE, Value, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register_checker import RegisterChecker
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.append_content import may_contribute_to, to_content
+from cluster.check.register.initial_values import infer_initial_values
+from cluster.check.register.linearization_graph import LinearizationGraph, LinearizationSearch, ValueCollectingGraph
+from cluster.check.register.register_checker import RegisterChecker
+from cluster.check.register.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 
 _BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `BudgetedChecker`

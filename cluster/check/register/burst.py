@@ -1,6 +1,6 @@
 """Checks the linearizability of a *burst*: a section of a register's history in which many operations overlap.
 
-Normally, `cluster.check.register` tracks every way to linearize the history. Each way is a *configuration*: the
+Normally, `register` tracks every way to linearize the history. Each way is a *configuration*: the
 register's value, and the operations that have taken effect. In a burst, such as many concurrent compare-and-sets (CAS),
 there are too many. Finding just one linearization is usually easy, so this module searches depth-first, starting from
 the configurations before the burst.
@@ -14,9 +14,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from cluster.check.configuration import Configuration, Value
-from cluster.check.register_operations import OpRecord, RegisterOp
-from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
+from cluster.check.register.configuration import Configuration, Value
+from cluster.check.register.register_operations import OpRecord, RegisterOp
+from cluster.check.register.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
 SEARCH_STEPS_MAX = 4_000  # a search that needs more steps raises `SearchLimitExceeded` and gives no verdict
 NEVER = 1 << 62  # the completion index of an operation that has not succeeded: after every record

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
 from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation, Position, history_prefix
-from cluster.check.search import SearchLimitExceeded
-from cluster.check.unwritten_values import find_observer_of_unwritten_value
+from cluster.check.register.linearization_graph import LinearizationGraph, LinearizationSearch
+from cluster.check.register.search import SearchLimitExceeded
+from cluster.check.register.unwritten_values import find_observer_of_unwritten_value
+from cluster.check.register.violation_locator import ViolationLocator
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
-from cluster.check.violation_locator import ViolationLocator
 
 # Probe after this many calls of `KeySearch.advance` that end blocked at the same completion.
 _BLOCKED_CALLS_BEFORE_PROBE = 20

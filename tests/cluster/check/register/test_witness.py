@@ -7,12 +7,12 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from cluster.check.excerpt import BudgetedChecker
 from cluster.check.formats import read
 from cluster.check.history_checker import check_history
-from cluster.check.linearization_graph import LinearizationGraph, LinearizationSearch
 from cluster.check.operations import Operation, build_operations
-from cluster.check.witness import Witness, build_witness
+from cluster.check.register.excerpt import BudgetedChecker
+from cluster.check.register.linearization_graph import LinearizationGraph, LinearizationSearch
+from cluster.check.register.witness import Witness, build_witness
 from tests.cluster.check import objects
 from tests.cluster.check.histories import CorrectRegisters, history, random_history
 from tests.cluster.check.objects import Store

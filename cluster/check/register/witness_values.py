@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 
-from cluster.check.excerpt import BudgetedChecker, Excerpt, build_excerpt
 from cluster.check.history_checker import KeyViolation
 from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operation, history_prefix
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.excerpt import BudgetedChecker, Excerpt, build_excerpt
+from cluster.check.register.search import SearchLimitExceeded
 
 POSSIBLE_VALUES_MAX = 8
 # How many operations an excerpt includes before the read or CAS that is being tested.

@@ -12,11 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from cluster.check.append_content import to_content
 from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value
 from cluster.check.models import EMPTY_VALUES, Value, has_append, observed_value
 from cluster.check.operations import NEVER, Operation
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.append_content import to_content
+from cluster.check.register.search import SearchLimitExceeded
 from cluster.core.errors import UsageError
 
 # Sentinel for an initial value that the user did not state. It is not valid EDN.

@@ -2,7 +2,7 @@
 
 The checker has two modes. Normally a `ConfigurationTracker` tracks every *configuration*: every way in which the
 records so far can be linearized. If there are too many, the checker enters *burst mode*: it buffers the records and
-searches them for just one linearization (see `cluster.check.burst`). It leaves burst mode once the register can have
+searches them for just one linearization (see `burst`). It leaves burst mode once the register can have
 only one value again.
 """
 
@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections import deque
 
-from cluster.check.bounds import Bounds
-from cluster.check.burst import find_first_violation, is_burst_linearizable
-from cluster.check.configuration import Value
-from cluster.check.live_witness import RecentOperations, build_violation
-from cluster.check.register import ConfigurationTracker
-from cluster.check.register_operations import OpRecord, RegisterOp
-from cluster.check.search import SearchLimitExceeded, StepCounter
+from cluster.check.register.bounds import Bounds
+from cluster.check.register.burst import find_first_violation, is_burst_linearizable
+from cluster.check.register.configuration import Value
+from cluster.check.register.live_witness import RecentOperations, build_violation
+from cluster.check.register.register import ConfigurationTracker
+from cluster.check.register.register_operations import OpRecord, RegisterOp
+from cluster.check.register.search import SearchLimitExceeded, StepCounter
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
 from cluster.core.errors import ProtocolError
 from cluster.core.types import Micros

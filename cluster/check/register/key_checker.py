@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.check.distinct_values import prove_linearizable
-from cluster.check.key_search import KeyResult, KeySearch
 from cluster.check.models import Value, has_append
 from cluster.check.operations import Operation
-from cluster.check.register_checker import RegisterChecker
+from cluster.check.register.distinct_values import prove_linearizable
+from cluster.check.register.key_search import KeyResult, KeySearch
+from cluster.check.register.register_checker import RegisterChecker
+from cluster.check.register.violation_locator import ViolationLocator
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
-from cluster.check.violation_locator import ViolationLocator
 
 
 class KeyChecker:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from cluster.check.models import Value, has_append
 from cluster.check.operations import NEVER, Operation
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.search import SearchLimitExceeded
 
 # A partial linearization, as a plain tuple for speed: `(value, first_unlinearized, done_ahead, done_indeterminate)`.
 # - `value`: the key's value after the operations that are linearized so far.

@@ -18,10 +18,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 
-from cluster.check.configuration import Configuration, ConfigurationSet, Value, split_bits, without_operation
-from cluster.check.dominance import DominanceFilter
-from cluster.check.register_operations import PendingOperations, RegisterOp
-from cluster.check.search import SearchLimitExceeded, StepCounter
+from cluster.check.register.configuration import Configuration, ConfigurationSet, Value, split_bits, without_operation
+from cluster.check.register.dominance import DominanceFilter
+from cluster.check.register.register_operations import PendingOperations, RegisterOp
+from cluster.check.register.search import SearchLimitExceeded, StepCounter
 
 # How many configurations per register value the search remembers in order to recognize redundant ones.
 _DOMINANCE_CANDIDATES_MAX = 32

@@ -15,9 +15,9 @@ from bisect import bisect_left
 from collections.abc import Collection
 from typing import Final
 
-from cluster.check.append_content import OBSERVED_CHARS_MAX, Content, to_content
-from cluster.check.indexed_history import IndexedHistory
 from cluster.check.models import Value, observed_value
+from cluster.check.register.append_content import OBSERVED_CHARS_MAX, Content, to_content
+from cluster.check.register.indexed_history import IndexedHistory
 
 # Special values for the index of a last observer.
 UNOBSERVED: Final = -1

@@ -8,18 +8,18 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.check import key_checker
 from cluster.check.formats import read
 from cluster.check.history_checker import HistoryResult, check_history
-from cluster.check.initial_values import UNSTATED
 from cluster.check.operations import build_operations
-from cluster.check.witness import build_witness
+from cluster.check.register import key_checker
+from cluster.check.register.initial_values import UNSTATED
+from cluster.check.register.witness import build_witness
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store
+from tests.cluster.check.register.test_witness import proves
 from tests.cluster.check.test_history_checker import entries, violation_positions
-from tests.cluster.check.test_witness import proves
 from tests.marks import exhaustive_except
 
 

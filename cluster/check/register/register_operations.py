@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.check.configuration import Value
-from cluster.check.search import SearchLimitExceeded
+from cluster.check.register.configuration import Value
+from cluster.check.register.search import SearchLimitExceeded
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024  # the most pending operations on one register

@@ -10,8 +10,8 @@ dominates B, because A can still linearize that write, or never do so.
 
 from __future__ import annotations
 
-from cluster.check.configuration import Configuration, Value
-from cluster.check.register_operations import PendingOperations
+from cluster.check.register.configuration import Configuration, Value
+from cluster.check.register.register_operations import PendingOperations
 
 
 class DominanceFilter:

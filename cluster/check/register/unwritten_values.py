@@ -12,9 +12,9 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from cluster.check.append_content import OBSERVED_CHARS_MAX, to_content
 from cluster.check.models import Value, has_append, observed_value
 from cluster.check.operations import Operation, Position
+from cluster.check.register.append_content import OBSERVED_CHARS_MAX, to_content
 
 # Converts a value to text for comparison. If the key has appends, the value's enclosing quotes or brackets are removed,
 # so that appended values can be concatenated.

@@ -15,11 +15,11 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
         compacted_keys_max: The maximum number of compacted keys. An idle key is compacted by discarding everything but
             its value (see `LiveChecker.compact_key`).
         buffered_records_max: The maximum number of history records per key that may wait to be checked. Records wait
-            while a read is pending, and while many operations overlap (see `cluster.check.burst`).
+            while a read is pending, and while many operations overlap (see `burst`).
         read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the check of that
             key is inconclusive.
         approximate: Whether to track fewer candidate linearizations. If two candidates differ only in operations with
-            an unknown outcome, such as writes that timed out, one is dropped (see `cluster.check.register`). This is
+            an unknown outcome, such as writes that timed out, one is dropped (see `register`). This is
             faster, but the check of a key may then be inconclusive instead of reporting a violation.
     """
 

@@ -17,11 +17,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.check.bounds import Bounds
-from cluster.check.incremental_checker import IncrementalChecker
 from cluster.check.models import Value
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register_operations import RegisterOp
+from cluster.check.register.bounds import Bounds
+from cluster.check.register.incremental_checker import IncrementalChecker
+from cluster.check.register.register_operations import RegisterOp
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 # All completions are known, so no read times out.

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from cluster.check.excerpt import BudgetedChecker, build_excerpt
 from cluster.check.formats import read
 from cluster.check.history_checker import HistoryResult, check_history
 from cluster.check.operations import Operation, build_operations
-from cluster.check.witness import build_witness
+from cluster.check.register.excerpt import BudgetedChecker, build_excerpt
+from cluster.check.register.witness import build_witness
 from tests.cluster.check import objects
 from tests.cluster.check.objects import Record, Store
 
