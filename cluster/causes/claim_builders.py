@@ -74,7 +74,12 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
         groups.setdefault((lost.cause, responsible_fault_id(trace, lost)), []).append(lost)
-    return [(group[0].step, Losses(tuple([lost.number for lost in group]), *key)) for key, group in groups.items()]
+    found = []
+    for (cause, fault_id), group in groups.items():
+        message_ids = tuple([lost.number for lost in group])
+        senders = dict.fromkeys(turn.node for turn in map(trace.sending_turn, message_ids) if turn is not None)
+        found.append((group[0].step, Losses(message_ids, cause, fault_id, tuple(senders))))
+    return found
 
 
 # ---- turns -----------------------------------------------------------------------------------------------------------

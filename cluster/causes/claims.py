@@ -58,11 +58,13 @@ class Losses(msgspec.Struct, frozen=True):
     Attributes:
         cause: A code such as "cut" (partition) or "down". `cluster.telemetry.turns.LostMessage.cause` lists them.
         fault: The id of the responsible fault, or 0.
+        senders: The nodes that sent the messages, which show whether only one direction lost messages.
     """
 
     messages: tuple[int, ...]  # ids
     cause: str
     fault: int  # the id of the fault
+    senders: tuple[NodeId, ...] = ()
 
 
 class Input(Tagged, frozen=True):
@@ -217,7 +219,7 @@ class MessagePending(Claim, frozen=True):
 class TrafficLost(Claim, frozen=True):
     """Messages from `node` to `peer` were lost, the first at this step.
 
-    If `peer` is None, the claim covers messages in both directions between `node` and any other node.
+    If `peer` is None, the claim covers messages in either direction between `node` and any other node.
     """
 
     node: NodeId

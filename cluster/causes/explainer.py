@@ -51,13 +51,15 @@ class StateListing(msgspec.Struct, frozen=True):
 class ViolationQuery(msgspec.Struct, frozen=True):
     """The violation that the user asks about: `invariant` was violated at `step`.
 
-    `cited_nodes` are the nodes that the checker's proof names, or None if there is no proof.
+    `cited_nodes` are the nodes that the checker's proof names, or None if there is no proof. `proof_steps` are the
+    steps of the proof's items, in ascending order.
     """
 
     step: int
     invariant: str
     detail: ViolationDetail
     cited_nodes: tuple[NodeId, ...] | None
+    proof_steps: tuple[int, ...] = ()
 
 
 class SuggestedStep(msgspec.Struct, frozen=True):

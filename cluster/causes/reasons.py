@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.claims import Claim, Omitted, TraceIncomplete
+from cluster.causes.claims import Claim, FaultStarted, Omitted, TraceIncomplete
 from cluster.causes.rendering import render
 
 REASONS_MAX: Final = 16  # a chain with more claims than this is shortened
@@ -37,15 +37,23 @@ def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
     return tuple([Reason(claim.step, render(claim), claim.selected_message_id, claim) for claim in claims])
 
 
+def remove_repeats(claims: Iterable[Claim]) -> list[Claim]:
+    """Keep the first of equal claims, and the first claim about the start of each fault."""
+    unique: dict[Claim | int, Claim] = {}
+    for claim in claims:
+        unique.setdefault(claim.fault if isinstance(claim, FaultStarted) else claim, claim)
+    return list(unique.values())
+
+
 def shorten_chain(claims: Iterable[Claim]) -> list[Claim]:
     """Remove repeated claims. If more than `REASONS_MAX` remain, replace the middle ones with one `Omitted` claim."""
-    chain = list(dict.fromkeys(claims))
+    chain = remove_repeats(claims)
     if len(chain) <= REASONS_MAX:
         return chain
     head = REASONS_MAX // 2
     tail = len(chain) - (REASONS_MAX - head - 1)
-    # Claims that report a missing part of the trace are never omitted.
-    gaps = [claim for claim in chain[head:tail] if isinstance(claim, TraceIncomplete)]
-    folded = tuple([claim for claim in chain[head:tail] if not isinstance(claim, TraceIncomplete)])
+    # Faults, and claims that report a missing part of the trace, are never omitted.
+    kept = [claim for claim in chain[head:tail] if isinstance(claim, FaultStarted | TraceIncomplete)]
+    folded = tuple([claim for claim in chain[head:tail] if claim not in kept])
     omitted = [Omitted(folded[0].step, folded)] if folded else []
-    return [*chain[:head], *omitted, *gaps, *chain[tail:]]
+    return [*chain[:head], *omitted, *kept, *chain[tail:]]

@@ -191,18 +191,24 @@ def _render_message_pending(claim: claims.MessagePending) -> str:
     return f"{_format_route(claim.message)} is {format_pending_state(claim.message)} at step {claim.until_step}"
 
 
-def describe_losses(losses: claims.Losses, route: str) -> str:
+def format_loss_route(losses: claims.Losses, node: NodeId, peers: str) -> str:
+    """Format the direction of losses between `node` and `peers`: `from n1 to n2`, or `between n1 and n2` for both."""
+    if losses.senders == (node,):
+        return f"from {node} to {peers}"
+    if losses.senders and node not in losses.senders:
+        return f"from {peers} to {node}"
+    return f"between {node} and {peers}"
+
+
+def describe_losses(losses: claims.Losses, node: NodeId, peers: str, noun: str = "message") -> str:
     """Describe lost messages, such as `3 messages from n1 to n2 lost: packet loss (fault #1)`."""
-    return (
-        f"{format_count(len(losses.messages), 'message')} {route} lost: {format_loss_cause(losses.cause, losses.fault)}"
-    )
+    messages = format_count(len(losses.messages), noun)
+    return f"{messages} {format_loss_route(losses, node, peers)} lost: {format_loss_cause(losses.cause, losses.fault)}"
 
 
 @render.register
 def _render_traffic_lost(claim: claims.TrafficLost) -> str:
-    return describe_losses(
-        claim.losses, f"from or to {claim.node}" if claim.peer is None else f"from {claim.node} to {claim.peer}"
-    )
+    return describe_losses(claim.losses, claim.node, claim.peer or "its peers")
 
 
 @render.register

@@ -3,12 +3,13 @@
 The possible causes are lost or delayed messages, and process, clock or disk faults. A *gap* is a period that is missing
 from a node's trace. A *claim* is one line of the answer, and a *step* is one numbered event of the run.
 
-A fault is listed if it caused a loss, or if it was active on one of the nodes at the time. Faults are not ranked.
+A fault is listed only if it lost or delayed one of the messages, or affected the process, clock or disk of one of the
+nodes at the time. Faults are not ranked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
@@ -17,12 +18,17 @@ from cluster.causes import claims
 from cluster.causes.claim_builders import build_external_event_claim, build_gap_claim, group_losses
 from cluster.causes.claims import Claim, Losses
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
-from cluster.core.types import NodeId
+from cluster.commands import Roster, parse
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.turns import LostMessage
+from cluster.telemetry.turns import LostMessage, Turn
 
-_CLOCK_AND_DISK_FAULTS: Final = ("skew", "drift", "disk")
+PROCESS_FAULTS: Final = ("crash", "pause")
+CLOCK_FAULTS: Final = ("skew", "drift")
+_NODE_FAULTS: Final = (*PROCESS_FAULTS, *CLOCK_FAULTS, "disk", "wipe")
 _DELAYING_FAULTS: Final = ("slow", "reorder", "throttle")
+# A shorter time in flight explains nothing, because the protocols' timers are longer.
+_DELAY_MIN_US: Final[Micros] = 20 * MS
 
 
 class Undelivered(msgspec.Struct, frozen=True):
@@ -32,25 +38,32 @@ class Undelivered(msgspec.Struct, frozen=True):
         lost: The lost messages grouped by cause, each group with the step of its first loss.
         pending: The ids of the messages that were still in flight.
         gaps: The gaps in the trace that make it unknown whether some messages arrived.
+        fault_ids: The ids of the faults that caused the losses.
     """
 
     lost: list[tuple[int, Losses]]
     pending: tuple[int, ...]
     gaps: list[Gap]
-
-    @property
-    def fault_ids(self) -> set[int]:
-        """The ids of the faults that caused the losses."""
-        return {losses.fault for _, losses in self.lost}
+    fault_ids: set[int]
 
 
 def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], until_step: int) -> Undelivered:
     """Classify the messages that had not arrived by step `until_step`."""
-    outcomes = [(delivery.sent.number, trace.message_outcome(delivery, until_step)) for delivery in deliveries]
+    outcomes = [(delivery.sent, trace.message_outcome(delivery, until_step)) for delivery in deliveries]
+    lost = group_losses(trace, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)])
+    # The loss of a message to a crashed node does not record the fault.
+    crashes = {
+        fault.id
+        for sent, outcome in outcomes
+        if isinstance(outcome, LostMessage) and outcome.cause == "down"
+        for _, fault in faults_on(trace, (sent.receiver,), outcome.step, outcome.step)
+        if fault.kind == "crash"
+    }
     return Undelivered(
-        lost=group_losses(trace, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)]),
-        pending=tuple([number for number, outcome in outcomes if outcome is None]),
+        lost=lost,
+        pending=tuple([sent.number for sent, outcome in outcomes if outcome is None]),
         gaps=list(dict.fromkeys(outcome for _, outcome in outcomes if isinstance(outcome, Gap))),
+        fault_ids={losses.fault for _, losses in lost} | crashes,
     )
 
 
@@ -63,20 +76,52 @@ def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_
     ]
 
 
+def find_delaying_faults(trace: RunTrace, messages: Iterable[TracedMessage], until_step: int) -> set[int]:
+    """Return the ids of the faults that noticeably delayed one of `messages` before step `until_step`."""
+    found: set[int] = set()
+    for message in messages:
+        sent = message.sent
+        if _time_in_flight_us(trace, message, until_step) < _DELAY_MIN_US:
+            continue
+        link = (sent.sender, sent.receiver)
+        for _, fault in faults_on(trace, link, sent.step, sent.step):
+            if fault.kind in _DELAYING_FAULTS and fault.id not in found and _covers_link(fault, link):
+                found.add(fault.id)
+    return found
+
+
+def _time_in_flight_us(trace: RunTrace, message: TracedMessage, until_step: int) -> Micros:
+    """Return how long the network has held a message, or 0 if the message was lost or its outcome is unknown."""
+    outcome = trace.message_outcome(message, until_step)
+    if outcome is not None and not isinstance(outcome, Turn):
+        return 0
+    end = outcome or trace.last_turn_until(until_step)
+    time_us = end.at_us - message.sent.at_us
+    if time_us < _DELAY_MIN_US:
+        return time_us
+    # The time that a message waits for a paused receiver is not the network's.
+    faults = faults_on(trace, (message.sent.receiver,), message.sent.step, end.step)
+    return 0 if any(fault.kind in PROCESS_FAULTS for _, fault in faults) else time_us
+
+
+def _covers_link(fault: FaultBegan, link: tuple[NodeId, NodeId]) -> bool:
+    """Check whether a network fault applies to a directed link. Only the fault's command has the direction."""
+    return link in parse(fault.text).affected_links(Roster(nodes=link, voters=link))
+
+
 def relevant_fault_claims(
     trace: RunTrace,
     nodes: Sequence[NodeId],
     since_step: int,
     until_step: int,
-    fault_ids: set[int],
-    *,
-    include_delays: bool = False,
+    fault_ids: Collection[int] = (),
+    kinds: Collection[str] = _NODE_FAULTS,
 ) -> Iterator[Claim]:
     """List the faults that may explain missing messages between steps `since_step` and `until_step`, newest first.
 
     The result has:
     - The faults whose ids are in `fault_ids`.
-    - The clock and disk faults on `nodes` and, with `include_delays`, the faults that delay their messages.
+    - The faults of the given `kinds` on `nodes`. The default is the process, clock and disk faults.
     - The stops and pauses of the processes of `nodes`.
     """
     ended = {
@@ -84,18 +129,16 @@ def relevant_fault_claims(
         for record in trace.events
         if isinstance(record.event, FaultEnded) and record.step < until_step
     }
-    kinds = (*_CLOCK_AND_DISK_FAULTS, *(_DELAYING_FAULTS if include_delays else ()))
+    wanted = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step) if fault.kind in kinds}
+    wanted.update(fault_ids)
+    # A fault is reported again when it loses a target. Only the first report has the command that started it.
+    starts = {record.event.id: record for record in reversed(trace.events) if isinstance(record.event, FaultBegan)}
     for record in reversed(trace.events):
         event = record.event
         if record.step > until_step:
             continue
         if isinstance(event, FaultBegan):
-            active = (
-                event.kind in kinds
-                and ended.get(event.id, until_step) >= since_step
-                and not set(nodes).isdisjoint(event.targets)
-            )
-            if active or event.id in fault_ids:
+            if event.id in wanted and record is starts[event.id]:
                 yield claims.FaultStarted(record.step, event.id, event.text, ended.get(event.id))
         elif (
             isinstance(event, ProcessChanged)

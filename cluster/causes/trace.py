@@ -197,6 +197,10 @@ class RunTrace:
         """Return the turns of one step. There are none if it only involved a client, a disk or a lost message."""
         return self.turns[bisect_left(self.turns, step, key=_step) : bisect_right(self.turns, step, key=_step)]
 
+    def last_turn_until(self, step: int) -> Turn:
+        """Return the newest turn of any node up to and including `step`. There must be one."""
+        return self.turns[bisect_right(self.turns, step, key=_step) - 1]
+
     def turns_after(self, step: int) -> Sequence[Turn]:
         """Return all turns after `step`."""
         return self.turns[bisect_right(self.turns, step, key=_step) :]

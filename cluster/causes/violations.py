@@ -72,9 +72,9 @@ def explain_violation(
     """
     explainer = trace.protocols.explainer_of_invariant(violation.check_name)
     cited_nodes = [node for node in nodes if any(claim.node == node for claim in proof)]
-    query = ViolationQuery(
-        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if proof else None
-    )
+    detail = violation.detail or ViolationDetail()
+    proof_steps = tuple(sorted(claim.step for claim in proof))
+    query = ViolationQuery(step, violation.check_name, detail, tuple(cited_nodes) if proof else None, proof_steps)
     causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
     return [

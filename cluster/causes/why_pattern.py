@@ -19,6 +19,7 @@ from cluster.causes.patterns import (
     find_matching_turn,
     resolve_targets,
 )
+from cluster.causes.reasons import remove_repeats
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_message, explain_step, explain_turn
@@ -36,7 +37,7 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
     """
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
-            return list(dict.fromkeys(own_answer))
+            return remove_repeats(own_answer)
     concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
     answer = _find_causes_of_newest_match(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match

@@ -17,9 +17,11 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from cluster.causes import debug_commands
+from cluster.causes.claims import FaultStarted
 from cluster.causes.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.descriptions import format_seconds
-from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.gossip.claims import KeyChanged
+from cluster.causes.reasons import Reason, render_reasons, shorten_chain
 from cluster.causes.step_claims import claims_at_step, writes_submitted_at
 from cluster.commands import model
 from cluster.core.errors import UsageError
@@ -83,21 +85,27 @@ class Debugger(ReadOnlyDebugger[Branch]):
         if violation is None:
             raise NotReached(f"no violation to analyze: all invariants hold for {self.run.steps_available:,} steps")
         blame = find_culprit_step(self.run.setup, violation.check_name, self.run.violation_step)
+        self.step = self.run.violation_step
+        explanation = self._explain_violation()
         self.step = blame.step
         several = len(self.run.setup.injected_bugs) > 1
         bug_names = " and ".join(self.run.setup.injected_bugs)
         bugs = "the bugs are" if several else "the bug is"
-        reasons = render_reasons(
-            [*claims_at_step(self.run.trace, blame.step), *writes_submitted_at(self.run.trace, blame.step)]
-        )
+        events = [*claims_at_step(self.run.trace, blame.step), *writes_submitted_at(self.run.trace, blame.step)]
+        # The trace's summary of a step leaves out changes to gossip keys, such as the purge of a tombstone.
+        events += [claim for claim in explanation if isinstance(claim, KeyChanged) and claim.step == blame.step]
+        reasons = render_reasons(shorten_chain(events))
+        faults = render_reasons([claim for claim in explanation if isinstance(claim, FaultStarted)])
         causes = "cause" if several else "causes"
         return self._build_result(
             f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {bug_names} {causes} the violation",
             *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_PROTOCOL_EVENT_TEXT)]),
+            *([f"The {'bugs were' if several else 'bug was'} exposed by:"] if faults else []),
+            *(f"  step {fault.step}: {fault.text}" for fault in faults),
             f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.invariant)}). "
             "If the fix comes later, the violation still occurs.",
             f"Found by bisection in {blame.runs} runs; other steps may also cause the violation.",
-            reasons=reasons,
+            reasons=(*reasons, *faults),
         )
 
     # ---- branches -----------------------------------------------------------------------------------------------

@@ -29,7 +29,7 @@ from cluster.causes.gossip.heartbeats import (
     trace_relay_path,
 )
 from cluster.causes.gossip.updates import settings_change_claims
-from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
+from cluster.causes.silence import PROCESS_FAULTS, faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of
 from cluster.core.detect.events import VerdictChanged
@@ -173,8 +173,8 @@ def _explain_unknown_observer(trace: RunTrace, observer: NodeId, step: int) -> l
     if trace.process_state(observer, step) != "down":
         return gap_claims(trace, (observer,), 0, step)
     last_turn = next(trace.turns_back_from(observer, step), None)
-    faults = {fault.id for _, fault in faults_on(trace, (observer,), step, step)}
-    return list(relevant_fault_claims(trace, (observer,), 0 if last_turn is None else last_turn.step, step, faults))
+    since = 0 if last_turn is None else last_turn.step
+    return list(relevant_fault_claims(trace, (observer,), since, step, kinds=PROCESS_FAULTS))
 
 
 def _explain_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:

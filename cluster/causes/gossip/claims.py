@@ -31,11 +31,15 @@ class SettingsApplied(Claim, frozen=True):
 
 
 class GossipLost(Claim, frozen=True):
-    """Gossip messages between `node` and `peers`, in either direction, were lost, the first at this step."""
+    """Gossip messages between `node` and `peers` were lost, the first at this step.
+
+    `is_reply_path` is true if `node` is the one that lacked the update, and only its own messages were lost.
+    """
 
     node: NodeId
     peers: tuple[NodeId, ...]
     losses: Losses
+    is_reply_path: bool = False
 
     @property
     def selected_message_id(self) -> int:

@@ -63,9 +63,10 @@ def explain_missing_heartbeat(
         each: (view[subject].generation, view[subject].heartbeat) for each, view in views.items() if subject in view
     }
     known = versions.get(node)
+    source = {subject: until_step}
     if subject not in versions or not views[node]:
         unknown = [each for each in (subject, node) if not views.get(each)]
-        obstacles = find_obstacles(trace, node, (subject,), lambda each, step: each != node, since_step, until_step)
+        obstacles = find_obstacles(trace, node, source, lambda each, step: each != node, since_step, until_step)
         return [*obstacles, *gap_claims(trace, unknown, 0, until_step)]
     informed = [each for each, version in versions.items() if known is None or version > known]
     holders = [each for each in informed if each != subject and trace.process_state(each, until_step) != "down"]
@@ -73,9 +74,7 @@ def explain_missing_heartbeat(
     process = process_state(trace, subject, until_step)
     return [
         HeartbeatComparison(until_step, node, subject, process, known, versions[subject], tuple(holders)),
-        *find_obstacles(
-            trace, node, (subject,), lambda each, step: each in informed, since_step, until_step, receivers
-        ),
+        *find_obstacles(trace, node, source, lambda each, step: each in informed, since_step, until_step, receivers),
     ]
 
 

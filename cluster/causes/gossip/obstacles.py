@@ -7,16 +7,23 @@ may have kept a node uninformed. A *step* is a numbered event in the trace of th
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Collection, Sequence
-from operator import attrgetter
+from collections.abc import Callable, Collection, Mapping, Sequence
+from itertools import takewhile
 from typing import Final
 
 from cluster.causes.claim_builders import summarize_message
 from cluster.causes.claims import Claim, MessagePending
 from cluster.causes.gossip.claims import GossipLost
-from cluster.causes.silence import classify_undelivered, faults_on, relevant_fault_claims
-from cluster.causes.trace import RunTrace
+from cluster.causes.reasons import remove_repeats
+from cluster.causes.silence import (
+    CLOCK_FAULTS,
+    PROCESS_FAULTS,
+    classify_undelivered,
+    faults_on,
+    find_delaying_faults,
+    relevant_fault_claims,
+)
+from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.input_kinds import GOSSIP
 from cluster.telemetry.turns import SentMessage
@@ -25,13 +32,13 @@ from cluster.telemetry.turns import SentMessage
 IsInformed = Callable[[NodeId, int], bool]
 # A message that has been in flight for less than this is not worth reporting.
 _DELAY_MIN_US: Final[Micros] = 50 * MS
-_step = attrgetter("step")
+_NODE_FAULTS: Final = (*PROCESS_FAULTS, *CLOCK_FAULTS)  # gossip does not use the disk
 
 
 def find_obstacles(
     trace: RunTrace,
     node: NodeId,
-    related_nodes: Sequence[NodeId],
+    sources: Mapping[NodeId, int],
     is_informed: IsInformed,
     since_step: int,
     until_step: int,
@@ -40,34 +47,45 @@ def find_obstacles(
     """Return what kept `node` uninformed between two steps, as lines of a `why` answer: losses, a delay, then faults.
 
     Args:
-        related_nodes: Other nodes whose lost gossip and faults matter, such as the origin of the rumor.
-        intended_receivers: A lost message counts only if it could have informed one of these nodes. The default is
-            `node` and `related_nodes`.
+        sources: The nodes through which the update had to pass, such as the origin of a rumor. Each has the last step
+            at which its own faults matter, which is when it passed the update on.
+        intended_receivers: A lost or delayed message counts only if it could have informed one of these nodes. The
+            default is `node` and `sources`.
     """
-    nodes = (node, *related_nodes)
-    period = trace.losses[
-        bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)
-    ]
-    messages = [message for lost in period if (message := trace.find_message(lost.number)) is not None]
+    last_steps = {**sources, node: until_step}
+    receivers = intended_receivers or last_steps
     messages = [
-        message for message in messages if _could_inform(message.sent, is_informed, intended_receivers or nodes)
+        message
+        for turn in takewhile(lambda turn: turn.step <= until_step, trace.turns_after(since_step - 1))
+        for sent in turn.sent
+        if (sent.sender in last_steps or sent.receiver in last_steps)
+        and _could_inform(sent, is_informed, receivers)
+        and (message := trace.find_message(sent.number)) is not None
     ]
-    found: list[Claim] = []
-    # Report the faults that targeted one of the nodes, and also those that caused the losses.
-    faults = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step)}
-    for examined in nodes:
-        own = [message for message in messages if examined in (message.sent.sender, message.sent.receiver)]
-        messages = [message for message in messages if examined not in (message.sent.sender, message.sent.receiver)]
-        ends = {message.sent.number: (message.sent.sender, message.sent.receiver) for message in own}
-        undelivered = classify_undelivered(trace, own, until_step)
-        faults |= undelivered.fault_ids
-        for step, losses in undelivered.lost:
-            peers = {end for number in losses.messages for end in ends[number]} - {examined}
-            found.append(GossipLost(step, examined, tuple(sorted_by_number(peers)), losses))
-    delayed = _find_oldest_delayed(trace, node, is_informed, since_step, until_step)
-    if delayed is not None:
-        found.append(MessagePending(delayed.step, summarize_message(trace.protocols, delayed), until_step))
-    return [*found, *relevant_fault_claims(trace, nodes, since_step, until_step, faults)]
+    lost = _find_losses(trace, messages, (node, *sources), is_informed, until_step)
+    delayed = _find_oldest_delayed(trace, node, messages, is_informed, since_step, until_step)
+    fault_ids = classify_undelivered(trace, messages, until_step).fault_ids
+    fault_ids |= find_delaying_faults(trace, messages, until_step)
+    faults = list(relevant_fault_claims(trace, (), until_step, until_step, fault_ids))
+    for examined, last_step in last_steps.items():
+        faults += relevant_fault_claims(trace, (examined,), since_step, last_step, kinds=_NODE_FAULTS)
+    return [*lost, *delayed, *sorted(remove_repeats(faults), key=lambda claim: -claim.step)]
+
+
+def _find_losses(
+    trace: RunTrace, messages: list[TracedMessage], nodes: Sequence[NodeId], is_informed: IsInformed, until_step: int
+) -> list[GossipLost]:
+    """Group the lost `messages` by cause, and by the first of `nodes` that is their sender or receiver."""
+    ends = {message.sent.number: {message.sent.sender, message.sent.receiver} for message in messages}
+    found = []
+    for node in nodes:
+        own = [message for message in messages if node in ends[message.sent.number]]
+        messages = [message for message in messages if node not in ends[message.sent.number]]
+        for step, losses in classify_undelivered(trace, own, until_step).lost:
+            peers = {end for number in losses.messages for end in ends[number]} - {node}
+            is_reply_path = losses.senders == (node,) and losses.cause != "down" and not is_informed(node, step)
+            found.append(GossipLost(step, node, tuple(sorted_by_number(peers)), losses, is_reply_path))
+    return found
 
 
 def _could_inform(sent: SentMessage, is_informed: IsInformed, intended_receivers: Collection[NodeId]) -> bool:
@@ -80,27 +98,23 @@ def _could_inform(sent: SentMessage, is_informed: IsInformed, intended_receivers
 
 
 def _find_oldest_delayed(
-    trace: RunTrace, node: NodeId, is_informed: IsInformed, since_step: int, until_step: int
-) -> SentMessage | None:
-    """Return the oldest gossip message from an informed node that is still in flight to `node`, or None."""
-    turns = trace.turns[
-        bisect_left(trace.turns, since_step, key=_step) : bisect_right(trace.turns, until_step, key=_step)
-    ]
-    stops = [
-        fault for _, fault in faults_on(trace, (node,), since_step, until_step) if fault.kind in ("pause", "crash")
-    ]
+    trace: RunTrace,
+    node: NodeId,
+    messages: list[TracedMessage],
+    is_informed: IsInformed,
+    since_step: int,
+    until_step: int,
+) -> list[Claim]:
+    """Describe the oldest of `messages` that is still in flight from an informed node to `node`, if there is one."""
     # Report no delay if the node was paused or down during the period.
-    if stops or trace.process_state(node, until_step) != "up":
-        return None
-    for turn in turns:
-        if turns[-1].at_us - turn.at_us < _DELAY_MIN_US:
+    was_stopped = any(fault.kind in PROCESS_FAULTS for _, fault in faults_on(trace, (node,), since_step, until_step))
+    if was_stopped or trace.process_state(node, until_step) != "up":
+        return []
+    for message in messages:
+        sent = message.sent
+        if trace.last_turn_until(until_step).at_us - sent.at_us < _DELAY_MIN_US:
             break
-        for sent in turn.sent:
-            message = (
-                trace.find_message(sent.number)
-                if sent.receiver == node and _could_inform(sent, is_informed, (node,))
-                else None
-            )
-            if message is not None and trace.message_outcome(message, until_step) is None:
-                return sent
-    return None
+        is_awaited = sent.receiver == node and is_informed(sent.sender, sent.step)
+        if is_awaited and trace.message_outcome(message, until_step) is None:
+            return [MessagePending(sent.step, summarize_message(trace.protocols, sent), until_step)]
+    return []

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.causes.gossip import claims
-from cluster.causes.rendering import format_count, format_loss_cause, join_with_and, render
+from cluster.causes.rendering import describe_losses, format_count, join_with_and, render
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.text.escaping import escape_controls
 
@@ -50,9 +50,11 @@ def _render_settings_applied(claim: claims.SettingsApplied) -> str:
 
 @render.register
 def _render_gossip_lost(claim: claims.GossipLost) -> str:
-    messages = format_count(len(claim.losses.messages), "gossip message")
-    cause = format_loss_cause(claim.losses.cause, claim.losses.fault)
-    return f"{claim.node} loses {messages} to or from {format_nodes(claim.peers)}: {cause}"
+    text = describe_losses(claim.losses, claim.node, format_nodes(claim.peers), "gossip message")
+    # It is not obvious that a node learns nothing although the messages to it arrive.
+    if claim.is_reply_path:
+        return f"{text}; without {claim.node}'s requests and replies, these exchanges never complete"
+    return text
 
 
 @render.register

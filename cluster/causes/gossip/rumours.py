@@ -8,18 +8,17 @@ The *origin* is the node that started the rumor.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Sequence
-from operator import attrgetter
+from itertools import chain, islice
 from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim
+from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourLearned, RumourRelayed, RumourStarted
 from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.updates import settings_change_claims
-from cluster.causes.silence import faults_on, gap_claims
+from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of, take_until_process_start
 from cluster.core.gossip.ready import RumourReceived
@@ -99,9 +98,14 @@ def explain_rumour(
         RumourCoverage(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
     ]
     slowest, *others = [*missing, *sorted(reached, key=lambda node: -rumour.infections[node][0].step)]
-    delayed = [node for node in others if node in missing or _was_targeted_by_fault(trace, rumour, node)]
-    for node in (slowest, *delayed[: _DELAYED_NODES_MAX - 1]):
-        answer += _explain_arrival(trace, rumour, node, step)
+    answer += _explain_arrival(trace, rumour, slowest, step)
+    delays = (
+        arrival
+        for node in others
+        if (arrival := _explain_arrival(trace, rumour, node, step))
+        and (node in missing or any(isinstance(claim, FaultStarted) for claim in arrival))
+    )
+    answer += chain.from_iterable(islice(delays, _DELAYED_NODES_MAX - 1))
     return [*answer, *gap_claims(trace, unknown[:1], _earliest_relevant_step(rumour), step)]
 
 
@@ -115,15 +119,6 @@ def _earliest_relevant_step(rumour: _Rumour) -> int:
     return 0 if rumour.start is None else rumour.start.step
 
 
-def _was_targeted_by_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
-    """Check whether a fault targeted `node` between the start of the rumor and the node's first infection.
-
-    Ignore a fault that also targeted the rumor's origin, unless it is a partition, which can separate the two nodes.
-    """
-    faults = faults_on(trace, (node,), rumour.first_step, rumour.infections[node][0].step)
-    return any(rumour.origin not in fault.targets or fault.kind == "cut" for _, fault in faults)
-
-
 def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
     """Explain how and when the rumor reached `node`, or why it has not arrived by `step`."""
     infection = rumour.infections[node][0] if node in rumour.infections else None
@@ -131,14 +126,17 @@ def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) 
     answer = gap_claims(trace, (node,), _earliest_relevant_step(rumour), until)
     start = rumour.start
     if start is not None and not answer and node != rumour.origin:
-        last = infection or trace.turns[bisect_right(trace.turns, step, key=attrgetter("step")) - 1]
+        last = infection or trace.last_turn_until(step)
         answer.append(RumourArrival(last.step, node, rumour.text, infection is not None, last.at_us - start.at_us))
     if infection is not None:
         return [*answer, *_infection_path(trace, rumour, infection)]
+    # Once a second node has the rumor, it no longer depends on the origin.
+    relayed = [turns[0].step for each, turns in rumour.infections.items() if each != rumour.origin]
+    origin = {rumour.origin: min(relayed, default=step)}
     return [
         *answer,
         *(() if start is None else (RumourStarted(start.step, start.node, rumour.text),)),
-        *find_obstacles(trace, node, (rumour.origin,), rumour.is_known_to, rumour.first_step, step),
+        *find_obstacles(trace, node, origin, rumour.is_known_to, rumour.first_step, step),
         *settings_change_claims(take_until_process_start(trace.turns_back_from(node, step))),
     ]
 
@@ -146,7 +144,7 @@ def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) 
 def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[Claim]:
     """List the hops from the origin to one infection, newest first, then what delayed the nodes on that path."""
     path: list[Claim] = []
-    relays = [infection.node]
+    relays: dict[NodeId, int] = {}  # node -> the step at which it sent the rumor on
     turn = infection
     while turn.sender:
         source = _infection_of_sender(trace, rumour, turn)
@@ -157,14 +155,13 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
         if source is None:
             path += gap_claims(trace, (turn.sender,), 0, turn.step)
             break
-        relays.append(source.node)
+        relays.setdefault(source.node, (trace.sending_turn(turn.trigger) or turn).step)
         turn = source
     else:
         path.append(RumourStarted(turn.step, turn.node, rumour.text))
     if not infection.sender:
         return path
-    node, *upstream = dict.fromkeys(relays)
-    obstacles = find_obstacles(trace, node, upstream, rumour.is_known_to, rumour.first_step, infection.step)
+    obstacles = find_obstacles(trace, infection.node, relays, rumour.is_known_to, rumour.first_step, infection.step)
     return [*path, *obstacles, *settings_change_claims(iter_process_history(trace, infection))]
 
 

@@ -20,7 +20,7 @@ from cluster.causes.gossip.claims import DeletionSkipped, EndpointView, Generati
 from cluster.causes.gossip.heartbeats import explain_missing_heartbeat, new_heartbeat_in
 from cluster.causes.gossip.obstacles import find_obstacles
 from cluster.causes.gossip.state import build_endpoint_claim, endpoints_at
-from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
+from cluster.causes.silence import PROCESS_FAULTS, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import received_message_id, reports_of
 from cluster.core.gossip.snapshot import EndpointSnapshot
@@ -67,8 +67,7 @@ def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator
             yield GenerationStarted(start.step, node, version[0])
         last = next(trace.turns_before(start), None) if start is starts[-1] else None
         if last is not None:
-            faults = {fault.id for _, fault in faults_on(trace, (node,), last.step, start.step)}
-            yield from relevant_fault_claims(trace, (node,), last.step, start.step, faults)
+            yield from relevant_fault_claims(trace, (node,), last.step, start.step, kinds=PROCESS_FAULTS)
             yield from _describe_copy(trace, node, node, last.step)
     peers = [peer for peer in sorted_by_number(trace.nodes) if peer != node]
     copies = [
@@ -144,5 +143,5 @@ def _explain_surviving_key(trace: RunTrace, holder: NodeId, owner: NodeId, key: 
         return bool(earlier_changes) and earlier_changes[-1].state is KeyState.TOMBSTONE
 
     newest_first = sorted(dict.fromkeys(answer), key=lambda claim: -claim.step)
-    obstacles = find_obstacles(trace, holder, (), has_tombstone, deletion.step, step)
+    obstacles = find_obstacles(trace, holder, {}, has_tombstone, deletion.step, step)
     return [*newest_first, *obstacles, *gap_claims(trace, (holder,), deletion.step, step)]

@@ -100,7 +100,7 @@ class RaftExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """List the client requests and node states behind a violation, or return None for the default answer."""
+        """List the client requests, node states and faults behind a violation."""
         return explain_raft_violation(trace, violation, nodes)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:

@@ -150,7 +150,7 @@ def _render_node_status(claim: claims.NodeStatus) -> str:
 @render.register
 def _render_peer_silent(claim: election_claims.PeerSilent) -> str:
     parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
-    parts += [describe_losses(losses, "between them") for losses in claim.losses]
+    parts += [describe_losses(losses, claim.node, claim.peer) for losses in claim.losses]
     if claim.in_flight_ids:
         parts.append(f"{format_count(len(claim.in_flight_ids), 'message')} between them still in flight")
     return "; ".join(parts)

@@ -13,7 +13,8 @@ from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_cla
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
 from cluster.causes.raft.election_claims import PeerSilent
 from cluster.causes.raft.summaries import build_raft_effects
-from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
+from cluster.causes.reasons import remove_repeats
+from cluster.causes.silence import classify_undelivered, find_delaying_faults, gap_claims, relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.input_kinds import GOSSIP
@@ -43,9 +44,8 @@ def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Tur
             yield build_turn_or_gap_claim(trace, turn)
             break
     yield from gap_claims(trace, (node, peer), begin, until_turn.step)
-    yield from relevant_fault_claims(
-        trace, (node, peer), since_turn.step, until_turn.step, missing.fault_ids, include_delays=bool(missing.pending)
-    )
+    faults = missing.fault_ids | find_delaying_faults(trace, deliveries, until_turn.step)
+    yield from relevant_fault_claims(trace, (node, peer), since_turn.step, until_turn.step, faults)
 
 
 def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn | Gap | None) -> Iterator[Claim]:
@@ -63,10 +63,9 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
         if gap is None or not gap.overlaps(turn.step, leader_turn.step)
     ]
     peers = {sent.receiver for turn in turns if turn.step >= since for sent in turn.sent if sent.kind != GOSSIP}
-    silent = [leader]
+    silent = []
     first = turns[1].step if len(turns) > 1 else leader_turn.step
     faults: set[int] = set()
-    late = False
     for peer in sorted_by_number(peers):
         last_received = next((turn for turn in turns if turn.sender == peer and turn.input_kind != GOSSIP), None)
         if last_received is None:
@@ -94,9 +93,11 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
         yield from gap_claims(trace, (peer,), last_received.step, leader_turn.step)
         silent.append(peer)
         first = min(first, last_received.step)
-        faults |= missing.fault_ids
-        late |= bool(missing.pending)
-    yield from relevant_fault_claims(trace, silent, first, leader_turn.step, faults, include_delays=late)
+        faults |= missing.fault_ids | find_delaying_faults(trace, deliveries, leader_turn.step)
+    # The leader's own faults from before its election cannot explain the silence.
+    own_faults = relevant_fault_claims(trace, (leader,), max(first, since), leader_turn.step)
+    causes = [*own_faults, *relevant_fault_claims(trace, silent, first, leader_turn.step, faults)]
+    yield from sorted(remove_repeats(causes), key=lambda claim: -claim.step)
 
 
 def explain_missing_votes(trace: RunTrace, node: NodeId, since_step: int, until_step: int) -> Iterator[Claim]:

@@ -16,6 +16,7 @@ from cluster.causes.gossip import claims as gossip_claims
 from cluster.causes.gossip.updates import check_gossip_is_traced
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.raft import claims as raft_claims
+from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.errors import ProtocolError, UsageError
@@ -90,6 +91,47 @@ def recorded(trace, *, with_gossip_state=True):
 )
 def test_answer_names_the_responsible_faults_and_no_others(question, faults):
     assert faults_in(ask(question)) == faults
+
+
+LIVE_RATE = "at 0.1 rumour"  # a rumor makes the simulated nodes gossip as often as real ones
+# n3 has three faults, of which only the partition (#3) matters. Gossip does not use the disk.
+BYSTANDERS = (
+    "at 0.5 latency n3 2ms",
+    "at 0.6 dup n3 1%",
+    "at 1 partition n3 > rest for 2s",
+    "at 1 disk n1,n3 slow 5ms",
+)
+
+
+@pytest.mark.parametrize(
+    ("question", "faults"),
+    [
+        ("why rumor", [3]),
+        ("why n1 suspected by n3", [3]),
+        ("why n3 suspected by n1", [3]),
+        *((f"why rumor at {node}", []) for node in ("n1", "n2", "n4", "n5")),
+    ],
+)
+def test_fault_that_did_not_affect_the_messages_is_not_cited(question, faults):
+    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=(*BYSTANDERS, "at 1.6 rumour tea")))
+    assert [claim.fault for claim in only(ask(question, debugger=debugger), claims.FaultStarted)] == faults
+
+
+@pytest.mark.parametrize(
+    ("partition", "route", "is_reply_path"),
+    [("n3 > rest", "from n3 to n1", True), ("rest > n3", "to n3 lost", False), ("n3 | rest", "between n3 and", False)],
+)
+def test_lost_gossip_has_its_direction(partition, route, is_reply_path):
+    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=(f"at 1 partition {partition} for 2s", LIVE_RATE)))
+    lost = only(ask("why n1 suspected by n3", debugger=debugger), gossip_claims.GossipLost)[0]
+    assert route in render(lost)
+    assert lost.is_reply_path == is_reply_path
+
+
+def test_latency_is_cited_only_in_the_direction_that_delayed_the_heartbeats():
+    schedule = ("at 1 latency n3 > rest 900ms for 2s", "at 1 latency n1 > n2 900ms for 2s", LIVE_RATE)
+    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=schedule))
+    assert faults_in(ask("why n3 suspected by n4", debugger=debugger)) == {1}
 
 
 def test_suspicion_has_the_figures_and_the_relay_path_of_the_last_heartbeat():

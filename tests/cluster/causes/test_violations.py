@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+import pytest
 from msgspec.structs import replace
 
 from cluster.causes import claims
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
+from cluster.causes.gossip.claims import KeyChanged, KeyState
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.patterns import Pattern, find_matches
 from cluster.causes.raft.summaries import client_requests
-from cluster.causes.violations import list_violations
+from cluster.causes.violations import explain_violation, list_violations
+from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.kv.ops import InSession, Put
+from cluster.sim.debugger import Debugger
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
+from tui.cli.repro_files import load_repro
 
 SEEN_US = 1_250_000  # during the partition, while the deposed leader is still serving
 
@@ -86,3 +93,57 @@ def test_stale_leader_explanation_names_the_silent_peer_and_the_injected_bug() -
     assert "network partition (fault #1)" in told
     assert "becomes leader of term 1" in told
     assert reader.execute("why violation").reasons[-1].claim == claims.BugInjected(0, "check_quorum")
+
+
+# The ids of the faults that expose each bug in its stored repro, read from the repro's events.
+EXPOSING_FAULTS = {
+    "ack_before_fsync": {1, 2},  # the failing disk, and the crash that loses its writes
+    "append_without_prev_check": {2},  # the pause, but not the earlier drift or partition
+    "apply_before_commit": set(),
+    "check_quorum": {16, 18, 22},  # the crashes of two followers, and the drift of the leader's clock
+    "commit_old_terms_by_counting": {49, 50, 52},
+    "count_stale_heartbeats": {1},
+    "credit_acks_to_wrong_follower": {2, 3, 4},  # the entry misses n2, n4 and n5, and then its leader crashes
+    "forget_vote_on_restart": {1},
+    "ignore_local_pause": {1},
+    "lease_outlives_election": {5, 6},  # not #7, which slows a link that #6 blocks
+    "overlapping_changes": set(),
+    "pre_vote": set(),
+    "purge_tombstones_early": {1},
+    "retry_without_session": {21},  # of 21 faults, the crash between the write and its retry
+    "reuse_generation": {1},
+    "serve_reads_locally": set(),
+}
+
+
+def debug_repro(bug, **changes):
+    repro = load_repro(str(Path(__file__).parents[1] / "sim" / "repros" / f"{bug}.json"))
+    return Debugger(replace(repro.setup, **changes), lambda name, data: None)
+
+
+def cited_faults(answer):
+    return sorted(claim.fault for claim in answer if isinstance(claim, claims.FaultStarted))
+
+
+def claims_of(debugger, line):
+    return [reason.claim for reason in debugger.execute(line).reasons]
+
+
+@pytest.mark.parametrize("bug", INJECTED_BUGS)
+def test_violation_cites_the_faults_that_exposed_the_bug(bug):
+    assert cited_faults(claims_of(debug_repro(bug), "why violation")) == sorted(EXPOSING_FAULTS[bug])
+
+
+def test_forgotten_vote_cites_only_the_crash_with_or_without_a_proof():
+    schedule = ("at 0.5 pause n1 for 50ms", "at 0.7 skew n1 +5ms for 100ms", "at 1.8 crash n1 for 150ms")
+    debugger = debug_repro("forget_vote_on_restart", schedule=schedule, steps=5_000)
+    assert cited_faults(claims_of(debugger, "why violation")) == [3]
+    run = debugger.run
+    ((step, violation),) = list_violations(run.trace)
+    assert cited_faults(explain_violation(run.trace, violation, step, run.nodes, ())) == [3]  # as in a live lab
+
+
+def test_blame_names_the_purged_tombstone_and_the_partition():
+    answer = claims_of(debug_repro("purge_tombstones_early"), "blame")
+    assert [(claim.node, claim.state) for claim in answer if isinstance(claim, KeyChanged)] == [("n3", KeyState.ABSENT)]
+    assert cited_faults(answer) == [1]

@@ -153,6 +153,7 @@ def check_losses(losses, facts):
     messages = [real_message(facts, number) for number in losses.messages]
     for message in messages:
         check_loss(message, losses.cause, losses.fault)
+    require_equal(set(losses.senders), {message.sender for message in messages}, "the senders")
     return messages
 
 
