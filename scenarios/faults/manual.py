@@ -30,7 +30,8 @@ from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Timeline
 from scenarios.record_writer import now_ns
 from scenarios.records import MANUAL_TRIGGER
-from scenarios.spec.faults import Fault, FaultType
+from scenarios.spec.fault_types import FaultType
+from scenarios.spec.faults import Fault
 
 SUPPORTED_COMMANDS_TEXT = (
     "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "

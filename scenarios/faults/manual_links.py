@@ -30,7 +30,8 @@ from scenarios.faults.links import LinkFaults
 from scenarios.faults.steps import CreateManualStep, FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
-from scenarios.spec.faults import Fault, FaultType
+from scenarios.spec.fault_types import FaultType
+from scenarios.spec.faults import Fault
 from scenarios.spec.link_targets import DirectedLink, LinkTarget, selected_links
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists

@@ -33,7 +33,8 @@ from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
-from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault, FaultType
+from scenarios.spec.fault_types import FaultType
+from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, selected_links
 from scenarios.spec.parts import Trigger
 

@@ -13,10 +13,10 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from scenarios.records.coverage_labels import keys_to_labels
+from scenarios.spec.fault_types import FAULT_NAMES
 
 EVIDENCE_MAX = 50
 Verdict = Literal["PASS", "FAIL", "VACUOUS", "ERROR"]
-_FAULT_NAMES = {"cut": "partition", "slow": "latency"}
 
 
 def variant_name(variant: str) -> str:
@@ -35,7 +35,7 @@ def format_violation_count(count: int) -> str:
 
 def fault_name(fault_type: str) -> str:
     """Return the display name of a stored fault type, such as "partition" for "cut"."""
-    return _FAULT_NAMES.get(fault_type, fault_type)
+    return FAULT_NAMES.get(fault_type, fault_type)
 
 
 class Violation(msgspec.Struct, frozen=True):

@@ -12,6 +12,8 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
+from scenarios.spec.fault_types import FAULT_NAMES
+
 _SOURCE_KEY: Final = {"source": "of"}
 # The path of a table, without array indexes -> documented key -> internal key.
 _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
@@ -58,7 +60,7 @@ _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
     "drill.detail": _SOURCE_KEY,
     "drill.diagnosis": {"correct": "right"},
 }
-_INTERNAL_FAULT_TYPES: Final = {"partition": "cut", "latency": "slow"}
+_INTERNAL_FAULT_TYPES: Final = {documented: stored for stored, documented in FAULT_NAMES.items()}
 # Internal value -> documented value.
 _DOCUMENTED_VALUES: Final = {
     internal: documented for documented, internal in (_INTERNAL_FAULT_TYPES | {"fixed": "cured"}).items()

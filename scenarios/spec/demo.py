@@ -34,7 +34,7 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.spec.aliases import documented_value
-from scenarios.spec.faults import FaultType
+from scenarios.spec.fault_types import FaultType
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.sources import COMPARISON, source_errors
 from scenarios.spec.view import View

@@ -14,28 +14,14 @@ from typing import get_args
 import msgspec
 
 from scenarios.spec.aliases import documented_value
-from scenarios.spec.faults import FAILPOINT_FAULTS, LINK_FAULTS, RESPONSE_FAULTS, Fault, FaultType
+from scenarios.spec.fault_types import FAULT_TYPES, FaultType
+from scenarios.spec.faults import FAILPOINT_FAULTS, LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, parse_one_way_link, selected_links
 from scenarios.spec.links import LinkSpec, faultable_pairs, plan_proxies
 from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import duration_errors, find_trigger, unknown_setting_error
 
 _SIGNAL_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term")
-# Fault type -> (required fields, optional fields).
-_FIELDS_BY_TYPE: dict[FaultType, tuple[tuple[str, ...], tuple[str, ...]]] = {
-    "pause": (("ms",), ("hold", "where", "hits", "in_turn")),
-    "kill": ((), ("ms", "hold", "where", "hits", "in_turn")),
-    "term": ((), ("ms", "hold", "where", "hits", "in_turn")),
-    "restart": ((), ()),
-    "delay": (("ms",), ("where", "hits")),
-    "skew": (("skew_ms",), ("ms",)),
-    "cut": ((), ("ms",)),
-    "slow": (("delay_ms",), ("jitter_ms", "ms")),
-    "loss": (("percent",), ("ms",)),
-    "reset": ((), ("ms",)),
-    "drop_response": (("where",), ("method", "hits")),
-    "hold_response": (("where", "ms"), ("method", "hits")),
-}
 _TYPE_SPECIFIC_FIELDS = (
     "ms",
     "hold",
@@ -155,16 +141,16 @@ def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Ite
 
 
 def _field_errors(key: str, fault: Fault) -> Iterator[str]:
-    needed, allowed = _FIELDS_BY_TYPE[fault.do]
+    info = FAULT_TYPES[fault.do]
     for name in _TYPE_SPECIFIC_FIELDS:
         attribute = _ATTRIBUTE_BY_KEY[name]
         given = getattr(fault, attribute) != getattr(_FAULT_WITH_DEFAULTS, attribute)
-        if name in needed and not given:
+        if name in info.required and not given:
             yield (
                 f"{key}.{name}: required for {documented_value(fault.do)!r} faults; "
                 f"expected {_EXPECTED_VALUE_BY_FIELD[name]}"
             )
-        elif given and name not in (*needed, *allowed):
+        elif given and name not in (*info.required, *info.optional):
             yield f"{key}.{name}: not supported by {documented_value(fault.do)!r} faults; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
         yield f"{key}.where: must list exactly one field, with at least one value to match"
@@ -219,4 +205,4 @@ def _unknown_target_error(target: str, known: SpecNames) -> str | None:
     )
 
 
-assert set(_FIELDS_BY_TYPE) == set(get_args(FaultType))
+assert set(FAULT_TYPES) == set(get_args(FaultType))

@@ -25,31 +25,15 @@ Some attributes of `Fault` have a different key in TOML. For example, "do (key `
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Literal
 
 import msgspec
 
+from scenarios.spec.fault_types import FAULT_TYPES, FaultType
 from scenarios.spec.parts import DurationSpec, SpecTable
 
-FaultType = Literal[
-    # Process faults.
-    "pause",
-    "kill",
-    "term",
-    "restart",
-    "delay",
-    "skew",
-    # Link faults. Specs may write `partition` for `cut` and `latency` for `slow`.
-    "cut",
-    "slow",
-    "loss",
-    "reset",
-    "drop_response",
-    "hold_response",
-]
-LINK_FAULTS: tuple[FaultType, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
+LINK_FAULTS = tuple(stored for stored, info in FAULT_TYPES.items() if info.on_links)
+FAILPOINT_FAULTS = tuple(stored for stored, info in FAULT_TYPES.items() if info.at_failpoint)
 RESPONSE_FAULTS: tuple[FaultType, ...] = ("drop_response", "hold_response")
-FAILPOINT_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term", "delay")
 ANY_VALUE = ""  # stands for every request in `Fault.where_values`
 
 

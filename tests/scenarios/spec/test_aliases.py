@@ -9,7 +9,7 @@ import scenarios
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import fault_name
 from scenarios.spec.aliases import documented_value
-from scenarios.spec.faults import FaultType
+from scenarios.spec.fault_types import FaultType
 from scenarios.spec.parser import parse_spec
 
 SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(

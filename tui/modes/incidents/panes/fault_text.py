@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from scenarios.records.outcome import fault_name
+from scenarios.spec.fault_types import FAULT_TYPES, FaultTypeInfo
 from scenarios.spec.faults import LINK_FAULTS
 from scenarios.watch.run_view import ObservedFault, RunView
 from scenarios.watch.window import describe_window_position, window_position
@@ -21,36 +22,13 @@ from tui.modes.incidents.panes.fault_targets import (
 from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import join_names
 
-# Maps a fault kind to the verb that describes it in the past tense.
-PAST_TENSE = {
-    "pause": "paused",
-    "kill": "killed",
-    "term": "terminated",
-    "restart": "restarted",
-    "delay": "delayed",
-    "skew": "skewed the clock of",
-    "cut": "partitioned",
-    "slow": "added latency to",
-    "loss": "dropped messages on",
-    "reset": "reset connections on",
-    "drop_response": "dropped",
-    "hold_response": "delayed",
-}
-# Present-tense forms for an active fault: singular and plural.
-PRESENT_TENSE = {
-    "pause": ("is paused", "are paused"),
-    "kill": ("is down", "are down"),
-    "term": ("is down", "are down"),
-    "delay": ("delays requests", "delay requests"),
-    "skew": ("has a skewed clock", "have skewed clocks"),
-    "cut": ("is partitioned", "are partitioned"),
-    "slow": ("has added latency", "have added latency"),
-    "loss": ("drops messages", "drop messages"),
-    "reset": ("has its connections reset", "have their connections reset"),
-}
 TERMINATING_FAULTS = ("kill", "term")  # faults that end the process
-SHORT_FAULT_NAMES = {"drop_response": "drop", "hold_response": "hold"}
 SIMULTANEOUS_NS = 100_000_000  # faults that start within this interval count as simultaneous
+
+
+def _look_up(kind: str) -> FaultTypeInfo:
+    # The fault log also has the user's other commands, such as `set`.
+    return FAULT_TYPES.get(kind) or FaultTypeInfo(imperative=kind, past=kind)
 
 
 def describe_faults(run: RunView, *, with_position: bool = True, with_duration: bool = True) -> list[str]:
@@ -75,7 +53,7 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
         if duration and with_duration:
             when = f"{when}, restarted after {duration}" if kind in TERMINATING_FAULTS else f" for {duration}{when}"
         targets = _format_with_repeat_counts([describe_target(run, fault) for fault in faults])
-        texts.append(f"{PAST_TENSE.get(kind, kind)} {targets}{when}")
+        texts.append(f"{_look_up(kind).past} {targets}{when}")
     return texts
 
 
@@ -100,7 +78,7 @@ def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
 def describe_active_fault(run: RunView, fault: ObservedFault) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = classify_target(run, fault)
-    singular, plural = PRESENT_TENSE.get(fault.fault_type, (f"has {fault.fault_type}", f"have {fault.fault_type}"))
+    singular, plural = _look_up(fault.fault_type).present or (f"has {fault.fault_type}", f"have {fault.fault_type}")
     if target.category == "isolated":
         return f"{join_names(target.names, TARGET_NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
     return f"{describe_target(run, fault)} {plural if target.category in ('all_links', 'between') else singular}"
@@ -122,7 +100,7 @@ def format_as_command(run: RunView, fault: ObservedFault, *, compact: bool = Fal
 
 def short_fault_name(kind: str) -> str:
     """Return the display name of a fault kind from the incident spec, abbreviated if it is long."""
-    return SHORT_FAULT_NAMES.get(kind, fault_name(kind))
+    return _look_up(kind).short_name or fault_name(kind)
 
 
 def _compact_names(names: Sequence[str]) -> str:

@@ -16,32 +16,16 @@ import re
 
 from msgspec.structs import replace
 
+from scenarios.spec.fault_types import FAULT_TYPES
 from scenarios.spec.faults import LINK_FAULTS
 from scenarios.watch.run_view import ObservedFault, PendingFault, RunView
 from tui.modes.incidents.panes.fault_targets import describe_role, describe_target
-from tui.modes.incidents.panes.fault_text import PAST_TENSE, TERMINATING_FAULTS, describe_faults
+from tui.modes.incidents.panes.fault_text import TERMINATING_FAULTS, describe_faults
 from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row
 from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
 
-# These two tables map a fault kind to its verb in the prompt, such as "pause" in "enter: pause w1 for 2.5 s".
-PROCESS_FAULT_WORDS = {
-    "pause": "pause",
-    "kill": "kill",
-    "term": "terminate",
-    "restart": "restart",
-    "delay": "delay",
-    "skew": "skew the clock of",
-}
-LINK_FAULT_WORDS = {
-    "cut": "partition",
-    "slow": "add latency to",
-    "loss": "drop messages on",
-    "reset": "reset connections on",
-    "drop_response": "drop",
-    "hold_response": "delay",
-}
 SUMMARY_FAULTS_MAX = 2  # faults that a summary describes; the rest are counted
 FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # for these offers, the prompt also lists g (pause) and x (kill)
 
@@ -104,10 +88,11 @@ def _describe_offer(run: RunView, offer: PendingFault) -> str:
         if offer.duration_ms
         else ""
     )
-    if offer.fault_type in LINK_FAULT_WORDS:
+    if offer.fault_type in LINK_FAULTS:
         target = describe_target(run, ObservedFault(0, offer.fault_type, offer.target, "", offer.duration_ms, 0))
-        return f"{LINK_FAULT_WORDS[offer.fault_type]} {target}{duration}"
-    return f"{PROCESS_FAULT_WORDS[offer.fault_type]} {describe_role(offer.target)}{duration}"
+    else:
+        target = describe_role(offer.target)
+    return f"{FAULT_TYPES[offer.fault_type].imperative} {target}{duration}"
 
 
 def summarize_manual_faults(run: RunView) -> str:
@@ -117,7 +102,7 @@ def summarize_manual_faults(run: RunView) -> str:
     changes.
     """
     faults = tuple(fault for fault in run.faults if fault.fault_type != "set")
-    if not (run.answers and faults) or any(fault.fault_type not in PAST_TENSE for fault in faults):
+    if not (run.answers and faults) or any(fault.fault_type not in FAULT_TYPES for fault in faults):
         return ""
     descriptions = describe_faults(replace(run, faults=faults))
     more = (

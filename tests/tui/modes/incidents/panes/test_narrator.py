@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import CatalogEntry, list_entries
 from scenarios.records.outcome import ViolationSummary
+from scenarios.spec.fault_types import FAULT_TYPES
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import with_fields
@@ -14,7 +15,6 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.row_text import lines
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
 from tui.modes.incidents.panes.narrator import current_sentence, rows
 
 
@@ -118,7 +118,7 @@ def test_manual_run_is_not_offered_without_faults() -> None:
     "found", [found for found in list_entries() if found.spec is not None], ids=lambda found: found.row.slug
 )
 def test_every_spec_fault_can_be_injected_manually(found: CatalogEntry) -> None:
-    assert set(build_incident_details(found).fault_kinds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
+    assert set(build_incident_details(found).fault_kinds) <= FAULT_TYPES.keys()
 
 
 def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
