@@ -75,6 +75,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.core.waiting": "cluster.core.proposals",
     "cluster.maelstrom": "cluster.external.maelstrom",
     "cluster.proxy": "cluster.external.proxy",
+    "cluster.external.proxy.throttle": "cluster.faults.bandwidth",
     "cluster.router": "cluster.external.router",
     "cluster.router.servers": "cluster.external.servers",
     "cluster.servers": "cluster.external.server_file",

@@ -12,17 +12,17 @@ Invariants:
 from __future__ import annotations
 
 import heapq
+from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
-from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.core.types import Micros, NodeId, Rng
+from cluster.faults.bandwidth import Throttle
 from cluster.faults.effects import DISK
 from cluster.faults.plan import PASS, FaultPlan, LinkFault, NodeFault, decide
 
 DELAYED_MESSAGES_MAX: Final = 8_192
 DELAYED_BYTES_MAX: Final = 32 * 1024 * 1024
-# A throttled link has a finite buffer: a message that would wait longer than this is dropped.
-THROTTLE_WAIT_MAX_US: Final[Micros] = 5 * SECOND
 
 Deliver = Callable[[NodeId, bytes], None]
 # (sender, receiver, message or its bytes, reason, fault id), as in the telemetry record of a lost message.
@@ -55,7 +55,7 @@ class FaultShim:
         self.has_outgoing_faults = False
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
         self._blocked_sources: dict[NodeId, int] = {}  # source -> fault id
-        self._free_at_us: dict[NodeId, Micros] = {}  # when each throttled link will have drained
+        self._throttles: defaultdict[NodeId, Throttle] = defaultdict(Throttle)
         self._delayed_messages: list[tuple[Micros, int, NodeId, bytes, Deliver]] = []
         self._delayed_bytes = 0
         self._last_sequence = 0
@@ -72,7 +72,8 @@ class FaultShim:
             link.source: link.fault_id for link in plan.links if link.target == self.node and link.cut
         }
         self.node_fault = next((fault for fault in plan.nodes if fault.node == self.node), NodeFault(self.node))
-        self._free_at_us = {peer: at for peer, at in self._free_at_us.items() if self._throttle_rate(peer)}
+        for peer in [peer for peer in self._throttles if not self._throttle_rate(peer)]:
+            del self._throttles[peer]
         self._release_healed_links(now_us)
         return True
 
@@ -90,7 +91,7 @@ class FaultShim:
         elif len(delays_us) > 1 and self.on_duplicate is not None:
             self.on_duplicate(to, data)
         for delay_us in delays_us:
-            wait_us = self._throttle_wait_us(fault, len(data), now_us)
+            wait_us = self._throttles[to].admit(len(data), fault.bytes_per_s, now_us)
             if wait_us is None:
                 self._drop(to, data, "throttle", fault.fault_id)
             elif delay_us + wait_us == 0:
@@ -152,17 +153,6 @@ class FaultShim:
     def _throttle_rate(self, peer: NodeId) -> int:
         fault = self._outgoing_faults.get(peer)
         return fault.bytes_per_s if fault else 0
-
-    def _throttle_wait_us(self, fault: LinkFault, size_bytes: int, now_us: Micros) -> Micros | None:
-        """Return a message's queueing and transmission delay, or None if the link's buffer is full."""
-        if not fault.bytes_per_s:
-            return 0
-        free_at_us = max(now_us, self._free_at_us.get(fault.target, 0)) + size_bytes * SECOND // fault.bytes_per_s
-        # An idle link always accepts one message. Otherwise a very slow link would act as a partition.
-        if free_at_us - now_us > THROTTLE_WAIT_MAX_US and self._free_at_us.get(fault.target, 0) > now_us:
-            return None
-        self._free_at_us[fault.target] = free_at_us
-        return free_at_us - now_us
 
     def _delay_message(self, due_us: Micros, to: NodeId, data: bytes, deliver: Deliver) -> None:
         if len(self._delayed_messages) >= DELAYED_MESSAGES_MAX or self._delayed_bytes + len(data) > DELAYED_BYTES_MAX:

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import AppendEntries, RaftMessage
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import Micros
+from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import PASS, LinkFault, decide
 from cluster.net.wire import PEER
 from cluster.sim.environment import SimEnvironment
@@ -25,15 +26,11 @@ if TYPE_CHECKING:
     from cluster.sim.host import Host
     from cluster.sim.world import World
 
-# As in a live node, a message that would wait longer than this overflows the buffer.
-THROTTLE_WAIT_MAX_US: Micros = 5 * SECOND
-
 
 class Link:
     """The link from `source` to `target`. `fault` is the active link fault; `cut` is true during a partition."""
 
     __slots__ = (
-        "_free_at_us",
         "_in_order",
         "_jitter_us",
         "_last_us",
@@ -41,6 +38,7 @@ class Link:
         "_random",
         "_rng",
         "_slow_message_share",
+        "_throttle",
         "_world",
         "cut",
         "fault",
@@ -59,7 +57,7 @@ class Link:
         self._slow_message_share = environment.slow_message_share
         self._in_order = environment.in_order
         self._last_us: Micros = 0  # the arrival time of the newest ordered message
-        self._free_at_us: Micros = 0  # when a throttled link finishes sending its queue
+        self._throttle = Throttle()
         self.fault: LinkFault | None = None
         self.cut = False
 
@@ -111,7 +109,7 @@ class Link:
         if not delays_us:
             self._lose_before_sending(message, "cut" if fault.cut else "loss")
         for delay_us in delays_us:
-            wait_us = self._throttle_wait_us(fault, size_bytes)
+            wait_us = self._throttle.admit(size_bytes, fault.bytes_per_s, world.now)
             if wait_us is None:
                 self._lose_before_sending(message, "throttle")
                 continue
@@ -138,17 +136,6 @@ class Link:
             world.turn_recorder.record_message_lost(
                 world.last_callback_id, "sender", reason, self.fault.fault_id if self.fault is not None else 0
             )
-
-    def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:
-        """Return the queueing and transmission delay on a throttled link, or None if the buffer is full."""
-        if not fault.bytes_per_s:
-            return 0
-        now = self._world.now
-        free_at_us = max(now, self._free_at_us) + size_bytes * SECOND // fault.bytes_per_s
-        if free_at_us - now > THROTTLE_WAIT_MAX_US and self._free_at_us > now:
-            return None
-        self._free_at_us = free_at_us
-        return free_at_us - now
 
     # ---- arriving -----------------------------------------------------------------------------------------------
 

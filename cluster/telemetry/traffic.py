@@ -56,7 +56,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         body: The start of the body's JSON text.
         size_bytes: The size of the whole message, which is one line of JSON.
         changed_us: When the message entered `state`.
-        reason: Why it was dropped: "partition", "loss", "down", "overflow" or "manual".
+        reason: Why it was dropped: "partition", "loss", "throttle", "down", "overflow" or "manual".
         fault: The ID of the fault that dropped or delayed it, or 0.
         cause: The ID of the message that caused it, or 0.
         cause_kind: What prompted the message.

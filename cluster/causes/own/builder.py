@@ -62,7 +62,7 @@ _RESERVED_KINDS: Final = (
     ROLE_TURN_KIND,
 )
 # Maps the router's `MessageRecord.reason` to the trace's `LostMessage.cause`.
-_LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
+_LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "throttle": "throttle", "down": "down", "manual": "dropped"}
 
 
 class TraceBuilder:
@@ -153,6 +153,8 @@ class TraceBuilder:
     def _add_loss(self, record: MessageRecord) -> None:
         cause = _LOSS_CAUSES.get(record.reason, "overflow")
         fault = record.fault if cause in ("cut", "loss") else 0
+        if cause == "throttle":  # on a link with several faults, `record.fault` may name another one
+            fault = self._find_fault_id("throttle", record.sender)
         if cause == "down":
             fault = self._find_fault_id("crash", record.dest)
         where = "sender" if record.changed_us == record.sent_us else "receiver"

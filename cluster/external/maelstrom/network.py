@@ -24,6 +24,7 @@ from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.external.maelstrom.outbox import Clock
+from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import FaultPlan, LinkFault, decide
 from cluster.telemetry.traffic import (
     ALL_CLIENTS,
@@ -104,7 +105,7 @@ class Link(Counters):
         self.last_drop_fault = 0
         self.delivered = 0
         self.in_flight = 0
-        self.busy_until_us: Micros = 0
+        self.bandwidth = Throttle()
         self.held: deque[Message] = deque()
 
     def find_first_held(self, message: Message) -> Message | None:
@@ -180,7 +181,7 @@ class Network:
         for ends, link in self.links.items():
             link.fault = self._faults.get(ends)
             if link.fault is None or not link.fault.bytes_per_s:
-                link.busy_until_us = 0
+                link.bandwidth = Throttle()
 
     def set_connected(self, node: NodeId, is_up: bool) -> None:
         """Connect or disconnect a node's process. In both cases, discard the buffer of its inbox.
@@ -285,13 +286,13 @@ class Network:
             self._drop(message, link, "partition" if fault.cut else "loss")
             return
         base_us = self._sample_latency()
-        if fault.bytes_per_s:
-            start_us = max(link.busy_until_us, self._clock.lab_us)
-            link.busy_until_us = start_us + (len(message.line) + 1) * SECOND // fault.bytes_per_s
-            base_us += link.busy_until_us - self._clock.lab_us
-        self._schedule(message, link, base_us + decision.delays_us[0])
-        for delay_us in decision.delays_us[1:]:
-            self._schedule(self.duplicate(message), link, base_us + delay_us)
+        copies = [message, *(self.duplicate(message) for _ in decision.delays_us[1:])]
+        for copy, delay_us in zip(copies, decision.delays_us, strict=True):
+            wait_us = link.bandwidth.admit(len(copy.line) + 1, fault.bytes_per_s, self._clock.lab_us)
+            if wait_us is None:
+                self._drop(copy, link, "throttle")
+            else:
+                self._schedule(copy, link, base_us + wait_us + delay_us)
 
     def duplicate(self, message: Message, *, is_manual: bool = False) -> Message:
         """Return a copy of a message. The copy already counts as queued, so the caller must schedule or deliver it."""
@@ -398,7 +399,7 @@ class Network:
         link.target.queued_bytes -= len(message.line) + 1
         link.dropped += 1
         self._counters_of(message.type).dropped += 1
-        if reason in ("partition", "loss"):
+        if reason in ("partition", "loss", "throttle"):
             link.last_drop_fault = message.fault
             self.drops_by_fault[message.fault] += 1
         if message.is_logged:

@@ -13,7 +13,7 @@ from collections import deque
 import msgspec
 
 from cluster.core.types import Micros, Rng
-from cluster.external.proxy.throttle import Reservation, Throttle
+from cluster.faults.bandwidth import Reservation, Throttle
 from cluster.faults.plan import LinkFault, decide
 
 WAITING_BYTES_MAX = 256 * 1024
@@ -82,7 +82,8 @@ class DelayQueue:
         """Remove and return as much of the first chunk as the throttle allows, or None if it must wait."""
         due_us, chunk = self._waiting[0]
         if self._reservation is None:
-            self._reservation = throttle.reserve(len(chunk), due_us, now_us)
+            assert self._fault is not None, "the throttle is set with a fault"
+            self._reservation = throttle.reserve(len(chunk), self._fault.bytes_per_s, due_us, now_us)
         if self._reservation.due_us > now_us:
             return None
         size_bytes = self._reservation.size_bytes

@@ -16,7 +16,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import NodeId
-from cluster.external.proxy.throttle import Throttle
+from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import FaultPlan, LinkFault
 
 # Stands for all processes that are not servers. No fault applies to its links.
@@ -75,7 +75,7 @@ class Link:
             )
         self._partition_ids = partition_ids
         if fault.bytes_per_s != self.fault.bytes_per_s:
-            self.throttle = Throttle(fault.bytes_per_s) if fault.bytes_per_s else None
+            self.throttle = Throttle() if fault.bytes_per_s else None
         self.fault = fault
 
     def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:

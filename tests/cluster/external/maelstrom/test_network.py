@@ -102,6 +102,24 @@ def test_throttled_link_delivers_at_its_byte_rate():
     assert len(lab.received["n1"]) == 10
 
 
+@pytest.mark.parametrize("duplicate", [0.0, 1.0])
+def test_throttled_link_drops_what_would_wait_longer_than_five_seconds(duplicate):
+    lab = Harness()
+    lab.write_lines("n0", *[PING] * 10)  # the remaining IDs have two digits
+    lab.received["n1"].clear()
+    lab.set_faults(
+        ("n0", "n1"),
+        bytes_per_s=2 * len(b'{"id":10,"src":"n0","dest":"n1","body":{"type":"ping"}}\n'),
+        duplicate=duplicate,
+    )
+    lab.write_lines("n0", *[PING] * 20)
+    lab.run(30 * SECOND)
+    assert len(lab.received["n1"]) == 10
+    dropped = [record.reason for record in lab.records().values() if record.state == MESSAGE_DROPPED]
+    assert dropped == ["throttle"] * (30 if duplicate else 10)
+    assert lab.engine.network.inboxes["n1"].queued == 0
+
+
 def test_duplicating_link_delivers_two_copies():
     lab = Harness()
     lab.set_faults(("n0", "n1"), duplicate=1.0)
