@@ -4,7 +4,7 @@ Each `_on_*` function returns the view after one type of event: `_on_fault_began
 
 Invariants:
 - `fold` is pure. Every event type has one entry in `HANDLERS`. An event about an unknown node changes no node's state.
-- A failure detector's suspicion is classified as correct or false when it occurs, from the faults known by then.
+- A failure detector's suspicion is classified by its cause when it occurs, from the faults known by then.
 - Every collection has a size limit. Most of the limits are defined in `cluster.telemetry.view`.
 """
 
@@ -41,7 +41,7 @@ from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
-from cluster.telemetry.suspicions import classify_suspicion
+from cluster.telemetry.suspicions import classify_suspicion, display_cause
 from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
     CHECKS_MAX,
@@ -57,7 +57,6 @@ from cluster.telemetry.view import (
     NodeView,
     PastFault,
     Rumour,
-    SuspicionOutcome,
     TuningPeriod,
 )
 from cluster.telemetry.violation_text import describe_check
@@ -350,11 +349,11 @@ def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> 
     view = replace(view, verdicts=(*view.verdicts, suspicion)[-SUSPICIONS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
     if event.is_suspected:
-        text = f"{event.subject}, silent for {format_duration(event.silence_us)}, {phi}"
-        outcome = "correct" if suspicion.outcome is SuspicionOutcome.CORRECT else "false positive"
-        return _add_log_line(
-            view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text
-        )
+        evidence = f"silent for {format_duration(event.silence_us)}, {phi}"
+        # The label precedes the measurements, which a narrow pane cuts off.
+        labelled = f"{event.subject}: {display_cause(suspicion.cause)}, {evidence}"
+        text = f"{event.subject}, {evidence}"
+        return _add_log_line(view, event.at_us, event.node, "SUSPECT", labelled, subject=event.subject, node_text=text)
     return _add_log_line(
         view, event.at_us, event.node, "CLEAR", f"{event.subject} no longer suspected", subject=event.subject
     )

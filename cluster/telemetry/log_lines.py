@@ -44,7 +44,7 @@ class LogLine(msgspec.Struct, frozen=True):
     subject: NodeId = ""  # the node that a suspicion concerns
     pid: int = 0  # the process that the line is about, or 0
     public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
-    node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
+    node_text: str = ""  # `text` without what the node cannot know, such as a suspicion's cause; "" if unchanged
 
 
 # The label in front of a line, of at most seven characters. Any other kind is shown as it is.

@@ -25,7 +25,7 @@ from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.telemetry.tuning_report import TuningReport
-from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour, SuspicionOutcome
+from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour, SuspicionCause
 
 SUSPICIONS_REPORTED_MAX = 1_000
 VIOLATIONS_REPORTED_MAX = 200
@@ -63,7 +63,7 @@ class Reporter:
         self._leaders: list[e.RoleReported] = []
         self._faults: dict[int, _FaultRecord] = {}
         self._suspicions = CappedList[ReportEntry](SUSPICIONS_REPORTED_MAX)
-        self._false_suspicions = 0
+        self._suspicions_by_cause = {cause.value: 0 for cause in SuspicionCause}
         self._tunings = TuningReport()
         self._violations = CappedList[ReportEntry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)
@@ -124,7 +124,7 @@ class Reporter:
                 self._faults[event.id].ended_us = event.at_us
             case e.SuspicionChanged(is_suspected=True):
                 self._suspicions.append(self._suspicion_entry(event))
-                self._false_suspicions += self.view.verdicts[-1].outcome is SuspicionOutcome.FALSE_POSITIVE
+                self._suspicions_by_cause[str(self.view.verdicts[-1].cause)] += 1
                 self._tunings.record_suspicion(self.view.verdicts[-1])
             case e.AckedWritesVerified():
                 self._acked_lost_max = max(self._acked_lost_max, event.lost)
@@ -246,6 +246,7 @@ class Reporter:
             "at_ms": self._ms_since_opening(event.at_us),
             "phi": event.phi_tenths / 10,
             "truth": classified.outcome.value,
+            "cause": str(classified.cause),
             "late_ms": round(classified.detection_us / 1000, 1),
         }
 
@@ -307,6 +308,7 @@ class Reporter:
             "linearizable": self._is_linearizable(),
             "invariants": self._invariants_section(),
             "verdicts": self._suspicions.items,
+            "verdicts_by_cause": dict(self._suspicions_by_cause),
             "tunings": self._tunings.document(view),
             "gossip": {"rounds": self._max_gossip_rounds(), "convergence_ms": self._convergence_ms()},
             "unavailable_ms": round(ops.longest_gap_us / 1000, 1) if ops else None,
@@ -315,7 +317,11 @@ class Reporter:
             "warnings": msgspec.to_builtins(self.list_warnings()),
             "closed": view.closed or None,
             "clean_exit": bool(view.closed) and view.clean,
-            "totals": {**totals, "false_verdicts": self._false_suspicions, "missed_expectations": self._missed},
+            "totals": {
+                **totals,
+                "false_verdicts": self._suspicions_by_cause[SuspicionCause.FALSE],
+                "missed_expectations": self._missed,
+            },
             "truncated": {
                 name: entries.total - len(entries.items)
                 for name, entries in capped.items()

@@ -1,27 +1,46 @@
-"""Classifies a failure detector's suspicion as correct or a false positive, and measures its detection latency.
+"""Classifies a failure detector's suspicion by its real cause, and measures its detection latency.
 
 When n1 suspects n3, n1 is the *observer* and n3 is the *subject*. The suspicion is compared only with the ground truth:
-the process states and blocked links known to the supervisor, which runs the nodes and injects the faults. Suspecting a
-subject that cannot reach the observer is correct, even if the subject is otherwise healthy.
+the process states and blocked links known to the supervisor, which runs the nodes and injects the faults. Screens show
+the `SuspicionCause`. The coarser `SuspicionOutcome`, in which any outage counts as correct, is for JSON reports.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOutcome
+from cluster.telemetry.outages import process_outages
+from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
+
+# By `Outage.kind`.
+CAUSE_BY_OUTAGE = {
+    "down": SuspicionCause.CRASHED,
+    "partitioned": SuspicionCause.PARTITIONED,
+    "paused": SuspicionCause.PAUSED,
+}
+
+
+def display_cause(cause: str | None) -> str:
+    """Return the label of a `SuspicionCause`."""
+    return "paused (alive)" if cause == SuspicionCause.PAUSED else cause or "unclassified"
+
+
+def describe_cause_counts(counts: Mapping[str, int]) -> str:
+    """Return text such as `4 crashed, 1 false`. Causes that did not occur are omitted."""
+    return ", ".join(f"{counts[cause]} {display_cause(cause)}" for cause in SuspicionCause if counts.get(cause))
 
 
 def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> ClassifiedSuspicion:
     """Check a new suspicion against the truth in `view`. If `event` ends a suspicion, the outcome is `CLEARED`."""
+    cause = None
+    outcome = SuspicionOutcome.CLEARED
     detection_us = 0
-    if not event.is_suspected:
-        outcome = SuspicionOutcome.CLEARED
-    elif (failed_us := _failing_since(view, event.subject, event.node)) is None:
-        outcome = SuspicionOutcome.FALSE_POSITIVE
-    else:
-        outcome = SuspicionOutcome.CORRECT
+    if event.is_suspected:
+        cause, failed_us = _find_cause(view, event)
+        outcome = SuspicionOutcome.FALSE_POSITIVE if cause is SuspicionCause.FALSE else SuspicionOutcome.CORRECT
         detection_us = _lab_duration_us(view, failed_us, event.at_us)
     return ClassifiedSuspicion(
         at_us=event.at_us,
@@ -32,15 +51,25 @@ def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> Classified
         detector=event.detector,
         outcome=outcome,
         detection_us=detection_us,
+        cause=cause,
+        silence_us=event.silence_us,
     )
 
 
-def _failing_since(view: ClusterView, subject: NodeId, observer: NodeId) -> Micros | None:
-    """Return when the subject stopped running or became unreachable, or None if it is healthy."""
-    node = view.nodes.get(subject)
+def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCause, Micros]:
+    """Return why the subject was silent, and since when. A false suspicion has the time of the event."""
+    node = view.nodes.get(event.subject)
     if node is not None and node.process != "up":
-        return node.since_us
-    return _unreachable_since(view, subject, observer)
+        return SuspicionCause.PAUSED if node.process == "paused" else SuspicionCause.CRASHED, node.since_us
+    if (unreachable_us := _unreachable_since(view, event.subject, event.node)) is not None:
+        return SuspicionCause.PARTITIONED, unreachable_us
+    # A node that has just resumed can be suspected before its next heartbeat arrives.
+    for outage in process_outages(view, event.subject)[-1:]:
+        since_end_us = _lab_duration_us(view, outage.ended_us, event.at_us)
+        stopped_us = min(_lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
+        if 2 * stopped_us > event.silence_us:
+            return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
+    return SuspicionCause.FALSE, event.at_us
 
 
 def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micros:

@@ -1,11 +1,12 @@
 """Compares the gossip and failure detector settings of one run, for the `tunings` section of a headless report.
 
 Every change of the settings, for example by the `tune` command, starts a *period*. For each period, the section counts
-two kinds of suspicion: *false suspicions* of healthy nodes, and *detections* of real failures, with their latency.
+two kinds of suspicion: *false suspicions* of healthy nodes, and *detections* of real outages, with their latency.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any
 
 import msgspec
@@ -31,7 +32,7 @@ class _PeriodCounts(msgspec.Struct):
     ended_us: Micros | None = None
     ended_lab_us: Micros = 0
     false_suspicions: int = 0
-    detections: int = 0
+    detections_by_cause: Counter[str] = msgspec.field(default_factory=Counter)
     detection_total_us: Micros = 0
     detection_max_us: Micros = 0
 
@@ -59,7 +60,7 @@ class TuningReport:
         if suspicion.outcome == SuspicionOutcome.FALSE_POSITIVE:
             counts.false_suspicions += 1
         else:
-            counts.detections += 1
+            counts.detections_by_cause[str(suspicion.cause)] += 1
             counts.detection_total_us += suspicion.detection_us
             counts.detection_max_us = max(counts.detection_max_us, suspicion.detection_us)
 
@@ -79,6 +80,7 @@ def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuni
     opened_us = view.lab.at_us if view.lab else 0
     ended_lab_us = lab_us(view, view.now_us) if counts.ended_us is None else counts.ended_lab_us
     duration_us = max(0, ended_lab_us - counts.began_lab_us)
+    detections = counts.detections_by_cause.total()
     changed = previous.changed_parameters(tuning) if previous else ()
     return {
         "at_ms": _to_ms(counts.period.since_us - opened_us),
@@ -96,9 +98,10 @@ def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuni
         },
         "false_suspicions": counts.false_suspicions,
         "false_per_min": round(counts.false_suspicions * 60 * SECOND / duration_us, 1) if duration_us else None,
-        "detections": counts.detections,
-        "detection_mean_ms": _to_ms(counts.detection_total_us / counts.detections) if counts.detections else None,
-        "detection_max_ms": _to_ms(counts.detection_max_us) if counts.detections else None,
+        "detections": detections,
+        "detections_by_cause": dict(counts.detections_by_cause),
+        "detection_mean_ms": _to_ms(counts.detection_total_us / detections) if detections else None,
+        "detection_max_ms": _to_ms(counts.detection_max_us) if detections else None,
     }
 
 

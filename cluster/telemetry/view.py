@@ -118,12 +118,23 @@ class SuspicionOutcome(StrEnum):
     CLEARED = "cleared"  # the suspicion ended
 
 
+class SuspicionCause(StrEnum):
+    """The real state of a suspected peer. The values appear in JSON reports."""
+
+    CRASHED = "crashed"
+    PARTITIONED = "partitioned"
+    PAUSED = "paused"
+    FALSE = "false"  # the peer was running and reachable
+
+
 class ClassifiedSuspicion(msgspec.Struct, frozen=True):
     """The failure detector of the node `observer` started or stopped suspecting the peer `subject`.
 
     Attributes:
         phi_tenths: The detector's suspicion level φ, in tenths.
         detection_us: The detection latency of a correct suspicion.
+        cause: None if the suspicion ended.
+        silence_us: The time for which the observer had received no heartbeat of the subject.
     """
 
     at_us: Micros
@@ -134,6 +145,8 @@ class ClassifiedSuspicion(msgspec.Struct, frozen=True):
     detector: str
     outcome: SuspicionOutcome = msgspec.field(name="truth")
     detection_us: Micros = msgspec.field(name="late_us")
+    cause: SuspicionCause | None = None
+    silence_us: Micros = 0
 
 
 class Rumour(msgspec.Struct, frozen=True):

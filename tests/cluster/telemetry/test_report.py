@@ -278,9 +278,19 @@ def test_suspicions_are_bounded_and_include_ground_truth() -> None:
         *up(), process("n2", "paused", 100_000), suspected, e.SuspicionChanged("n1", 500_000, "n2", False, 2, "akka", 0)
     )
     assert reporter.build_report()["verdicts"] == [
-        {"observer": "n1", "subject": "n2", "at_ms": 400.0, "phi": 8.1, "truth": "true", "late_ms": 300.0}
+        {
+            "observer": "n1",
+            "subject": "n2",
+            "at_ms": 400.0,
+            "phi": 8.1,
+            "truth": "true",
+            "cause": "paused",
+            "late_ms": 300.0,
+        }
     ]
     reporter.feed([suspected] * (SUSPICIONS_REPORTED_MAX + 5))
+    by_cause = {"crashed": 0, "partitioned": 0, "paused": SUSPICIONS_REPORTED_MAX + 6, "false": 0}
+    assert reporter.build_report()["verdicts_by_cause"] == by_cause
     assert len(reporter.build_report()["verdicts"]) == SUSPICIONS_REPORTED_MAX
 
 

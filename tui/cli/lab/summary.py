@@ -15,6 +15,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.suspicions import describe_cause_counts
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
@@ -110,7 +111,7 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
             "outages",
             f"longest gap {_format_ms(report['unavailable_ms'])}, total {_format_ms(report['unavailable_total_ms'])}",
         ),
-        ("suspicions", f"{totals['verdicts']} ({totals['false_verdicts']} false)"),
+        ("suspicions", describe_cause_counts(report["verdicts_by_cause"]) or "none"),
         *_tuning_rows(report),
         ("acked", _describe_acked_writes(report)),
         ("history", _format_optional_bool(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
@@ -147,7 +148,7 @@ def format_operations(ops: Mapping[str, int]) -> str:
 def _tuning_rows(report: dict[str, Any]) -> list[Row]:
     """Return three rows for each period between `tune` commands, or none if the run kept the default settings.
 
-    The rows show the period's settings, and the failure detector's false and correct suspicions in that period.
+    The rows show the period's settings, and the failure detector's false suspicions and detections in that period.
     """
     periods = report["tunings"]
     if len(periods) < 2 and not report.get("set"):
@@ -174,12 +175,11 @@ def _describe_false_suspicions(period: Mapping[str, Any]) -> str:
 
 
 def _describe_detections(period: Mapping[str, Any]) -> str:
-    count = _format_count(period["detections"], "correct suspicion")
     if not period["detections"]:
-        return count
+        return "no outage detected"
     return (
-        f"{count}, mean detection time {_format_ms(period['detection_mean_ms'])}, "
-        f"max {_format_ms(period['detection_max_ms'])}"
+        f"{describe_cause_counts(period['detections_by_cause'])}: "
+        f"mean detection time {_format_ms(period['detection_mean_ms'])}, max {_format_ms(period['detection_max_ms'])}"
     )
 
 

@@ -65,7 +65,7 @@ def test_report_of_a_passing_run() -> None:
         "fault #2   crash n3, from 2.0 s to the end",
         "operations 7 ok, 0 failed, 0 unknown, 2 in flight (9 total)",
         "outages    longest gap 120 ms, total 320 ms",
-        "suspicions 0 (0 false)",
+        "suspicions none",
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",
         "invariants 0 violations in 12 checks",
@@ -124,7 +124,7 @@ def test_counts_are_totals_and_truncated_lists_say_so() -> None:
     suspicions = [e.SuspicionChanged("n1", 400_000, "n2", True, 81, "akka", 400_000)] * 1_200
     violations = [light("vote once", "violated", at, f"term {at}") for at in range(1, 251)]
     words = _words(*up(), *suspicions, *violations)
-    assert "suspicions 1200 (1200 false)" in words
+    assert "suspicions 1200 false" in words
     assert "invariants 250 violations in 1 check" in words
     assert "truncated  50 of 250 violations are not listed" in words
 

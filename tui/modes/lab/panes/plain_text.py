@@ -14,6 +14,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.quorum import current_leader, voters_of
+from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
@@ -145,7 +146,12 @@ def describe_node(view: ClusterView, name: NodeId) -> str:
         if report.leader
         else f"has no known leader in term {report.term}",
     )
-    suspects = [belief.node for belief in report.peer_statuses if not belief.alive]
+    causes = {
+        verdict.subject: f": {display_cause(verdict.cause)}"
+        for verdict in view.verdicts
+        if verdict.observer == name and verdict.is_suspected
+    }
+    suspects = [belief.node + causes.get(belief.node, "") for belief in report.peer_statuses if not belief.alive]
     details = [f"has committed up to entry {report.commit}"] if not voter_note else []
     details += [f"suspects {join_names(suspects)}"] if suspects else []
     disk = explain_disk_problem(view, name)

@@ -15,7 +15,7 @@ from tui.state import UiState
 
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
 EVENTS_HEIGHT_MIN = 6
-PHI_WIDTH_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
+PHI_WIDTH_MIN = 38  # fits `n12 suspected n11: paused (alive)`
 # The minimum height of the gossip summary (the pane with the ID "spread"), including its border.
 GOSSIP_SUMMARY_HEIGHT_MIN = 6
 # The minimum that applies instead while a partition with more than two sides makes the node table taller.

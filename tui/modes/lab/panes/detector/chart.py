@@ -21,6 +21,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.outages import Outage
+from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_notable_silence
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
@@ -150,9 +151,11 @@ def _draw_peer_state(
     for outage in history.peer_outages:
         end_us = outage.ended_us or now_us
         columns = axis.columns_between(outage.began_us, end_us)
-        name = outage.kind.upper()
+        cause = CAUSE_BY_OUTAGE[outage.kind]
+        name = display_cause(cause).upper()
+        texts = (f"{name} {duration(end_us - outage.began_us)}", name, cause.upper())
         _draw_bar(canvas, axis, y, ui, columns, "text")
-        _label_bar(canvas, axis, y, columns, "text", (f"{name} {duration(end_us - outage.began_us)}", name))
+        _label_bar(canvas, axis, y, columns, "text", texts)
         for row in range(layout.plot_row, y):
             canvas.overlay_style(axis.left_x + columns.start, row, len(columns), "shaded")
 

@@ -1,6 +1,6 @@
 """Describes the failure detector chart in sentences, for the text below the chart and for screen readers.
 
-For example: "n2 is paused and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
+For example: "n2 is partitioned and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
 
 The chart shows one node (the observer) monitoring the heartbeats of another (the peer). These two nodes are a *pair*.
 The chart compares four detectors, of which only the *active* one can mark the peer down. A *silence* is the time
@@ -13,6 +13,7 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
+from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, selected_pair
@@ -60,7 +61,7 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
     """Describe a silence, its cause, and how long each detector took to suspect the peer (active detector first)."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
-    state = outage.kind if outage is not None else "running"
+    state = display_cause(CAUSE_BY_OUTAGE[outage.kind]) if outage is not None else "running"
     length = duration(silence.length_us)
     if is_ongoing:
         cause = f"{pair.peer} is {state} and has been silent for {length}."

@@ -8,12 +8,16 @@ from __future__ import annotations
 
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionOutcome
+from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from tui.modes.lab.connectivity import report_age_us
 from tui.modes.lab.panes.summary_bar import format_phi
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction
-from tui.state import Row, Span, UiState
+from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, duration, width_of
+
+# The causes for which the suspected node is alive and reachable.
+STYLE_BY_CAUSE: dict[SuspicionCause | None, str] = {SuspicionCause.PAUSED: "warn", SuspicionCause.FALSE: "bad"}
 
 
 def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -21,7 +25,7 @@ def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_suspect(view, ui, width)) if row
     ] or [((" no node is suspected", "dim"),)]
-    lines.extend(clip(_describe_verdict(view, verdict), width) for verdict in reversed(view.verdicts[-4:]))
+    lines.extend(clip(_describe_verdict(view, verdict, width), width) for verdict in reversed(view.verdicts[-4:]))
     return lines
 
 
@@ -81,27 +85,20 @@ def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
     return row if width_of(row) <= width else row[:1]
 
 
-def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion) -> list[Span]:
-    """Describe a verdict, such as `n1 suspects n2: correct`. A suspicion is correct if the subject had an outage."""
+def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion, width: int) -> Row:
+    """Describe a verdict, such as `n1 suspects n2: crashed, 410 ms`. A narrow pane omits the time, not the cause."""
     ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
     if not verdict.is_suspected:
-        return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
-    accuracy = "correct" if verdict.outcome == SuspicionOutcome.CORRECT else "false"
-    if not _is_still_suspected(view, verdict):
-        return [
-            (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
-            (": false" if accuracy == "false" else "", "dim"),
-        ]
-    latency = (
-        f" ({duration(verdict.detection_us)})"
-        if verdict.outcome == SuspicionOutcome.CORRECT and verdict.detection_us
-        else ""
-    )
-    style = "bad" if verdict.outcome == SuspicionOutcome.FALSE_POSITIVE else "good"
-    return [
-        (f" {verdict.observer} suspects {verdict.subject}: ", ""),
-        (f"{accuracy}{latency}" if accuracy == "correct" else "false suspicion", style),
-    ]
+        return ((f" {verdict.observer} cleared {verdict.subject} {ago}", "dim"),)
+    cause = display_cause(verdict.cause)
+    row: Row
+    if _is_still_suspected(view, verdict):
+        style = STYLE_BY_CAUSE.get(verdict.cause, "good")
+        latency = f", {duration(verdict.detection_us)}" if verdict.detection_us else ""
+        row = ((f" {verdict.observer} suspects {verdict.subject}: ", ""), (cause, style), (latency, "dim"))
+    else:
+        row = ((f" {verdict.observer} suspected {verdict.subject}: {cause}", "dim"), (f", {ago}", "dim"))
+    return row if width_of(row) <= width else row[:-1]
 
 
 def _is_still_suspected(view: ClusterView, verdict: ClassifiedSuspicion) -> bool:

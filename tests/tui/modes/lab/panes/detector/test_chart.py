@@ -88,7 +88,7 @@ def test_plain_text_has_the_values_of_the_chart() -> None:
         "Time without a heartbeat until suspicion: akka 406 milliseconds, normal 418 milliseconds, "
         "timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
-        "n2 is paused and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
+        "n2 is paused (alive) and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
         "Would suspect: normal after 418 milliseconds, timeout after 1.0 seconds, cassandra after 1.8 seconds.",
         "Settings: detector akka, threshold 8, acceptable-pause 150 milliseconds, timeout 1 second, fanout 3, "
         "interval 100 milliseconds.",

@@ -23,7 +23,7 @@ def test_suspected_cell_has_a_distinct_glyph(shapes: tuple[str, ...], phi_tenths
 
 @pytest.mark.parametrize(
     ("convicted", "told"),
-    [(False, "n2 cleared n1 12.0 s ago"), (True, "n2 suspected n1 12.0 s ago: false")],
+    [(False, "n2 cleared n1 12.0 s ago"), (True, "n2 suspected n1: false, 12.0 s ago")],
     ids=["cleared", "over"],
 )
 def test_past_verdict_shows_its_age(convicted: bool, told: str) -> None:
@@ -33,7 +33,7 @@ def test_past_verdict_shows_its_age(convicted: bool, told: str) -> None:
 
 def test_current_suspicion_has_no_age() -> None:
     verdict = e.SuspicionChanged("n2", NOW, "n1", True, 81, "akka", 450_000)
-    assert "n2 suspects n1: false suspicion" in [
+    assert "n2 suspects n1: false" in [
         line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))
     ]
 
