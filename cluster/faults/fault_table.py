@@ -23,7 +23,7 @@ from cluster.commands.model import active_duration_us
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, compose
+from cluster.faults.plan import CHANCE_FIELDS, FaultPlan, LinkFault, NodeFault, compose
 
 ACTIVE_FAULTS_MAX = 256
 MEMORY_LOST = "in-memory state is lost"
@@ -269,12 +269,9 @@ def _build_link_fault(command: model.ExpiringCommand, source: NodeId, target: No
     match command:
         case model.Latency(delay_us=delay, jitter_us=jitter):
             return LinkFault(source, target, delay_us=delay, jitter_us=jitter, fault_id=fault_id)
-        case model.RandomLinkFault(verb="loss", chance=chance):
-            return LinkFault(source, target, loss=chance, fault_id=fault_id)
-        case model.RandomLinkFault(verb="dup", chance=chance):
-            return LinkFault(source, target, duplicate=chance, fault_id=fault_id)
-        case model.RandomLinkFault(verb="reorder", chance=chance):
-            return LinkFault(source, target, reorder=chance, fault_id=fault_id)
+        case model.RandomLinkFault(verb=verb, chance=chance):
+            link = LinkFault(source, target, fault_id=fault_id)
+            return msgspec.structs.replace(link, **{CHANCE_FIELDS[verb]: chance})
         case model.Reject():
             return LinkFault(source, target, cut=True, reject=True, fault_id=fault_id)
         case model.Throttle(bytes_per_s=rate):

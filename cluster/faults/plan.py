@@ -32,6 +32,10 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
 
+# For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability.
+CHANCE_FIELDS = {"loss": "loss", "dup": "duplicate", "reorder": "reorder"}
+
+
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
     """The clock and disk faults of one node.
 
@@ -64,11 +68,12 @@ class Decision(msgspec.Struct, frozen=True):
     """What happens to one message on a link.
 
     `delays_us` has one delay for each copy to send, and is empty if the message is dropped. `fault_id` identifies the
-    responsible fault.
+    responsible fault. `effects` lists the keys of `CHANCE_FIELDS` that were sampled to affect the message.
     """
 
     delays_us: tuple[Micros, ...]
     fault_id: int = 0
+    effects: tuple[str, ...] = ()
 
 
 # Drift factors multiply. Beyond these limits a clock would stop, or overflow the integers in messages.
@@ -82,20 +87,22 @@ def decide(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
     """Decide whether a message on this link is dropped, duplicated or delayed."""
     if fault is None:
         return PASS
-    if fault.cut or (fault.loss > 0 and rng.random() < fault.loss):
-        return Decision(delays_us=(), fault_id=fault.fault_id)
-    copies = 2 if fault.duplicate > 0 and rng.random() < fault.duplicate else 1
-    return Decision(delays_us=tuple(_sample_delay(fault, rng) for _ in range(copies)), fault_id=fault.fault_id)
-
-
-def _sample_delay(fault: LinkFault, rng: Rng) -> Micros:
-    delay = fault.delay_us
-    if fault.jitter_us:
-        delay += rng.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
-    if fault.reorder > 0 and rng.random() < fault.reorder:
-        # Long enough for the messages of the next few round trips to overtake it.
-        delay += 5_000 + rng.randrange(45_000)
-    return max(0, delay)
+    if fault.cut:
+        return Decision((), fault.fault_id)
+    if fault.loss > 0 and rng.random() < fault.loss:
+        return Decision((), fault.fault_id, ("loss",))
+    effects = ["dup"] if fault.duplicate > 0 and rng.random() < fault.duplicate else []
+    delays_us = []
+    for _ in range(2 if effects else 1):
+        delay_us = fault.delay_us
+        if fault.jitter_us:
+            delay_us += rng.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
+        if fault.reorder > 0 and rng.random() < fault.reorder:
+            # Long enough for the messages of the next few round trips to overtake it.
+            delay_us += 5_000 + rng.randrange(45_000)
+            effects.append("reorder")
+        delays_us.append(max(0, delay_us))
+    return Decision(tuple(delays_us), fault.fault_id, tuple(effects))
 
 
 def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:

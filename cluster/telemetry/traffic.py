@@ -128,6 +128,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
         dropped: The number of dropped messages. For servers, each blocked byte or connection counts as one.
         fault: The ID of the last fault that dropped traffic, or 0.
         bytes_per_s: Measured only for servers.
+        effects: The number of messages that faults with a probability have affected, by verb, such as "dup".
     """
 
     source: str
@@ -141,6 +142,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     dropped_per_s: float
     fault: int
     bytes_per_s: float = 0.0
+    effects: dict[str, int] = {}
 
 
 class TypeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -180,6 +182,10 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     drops_by_fault: dict[int, int] = {}
     cpu_us: Micros = 0
     memory_bytes: int = 0
+
+    def count_effects(self, verb: str) -> int:
+        """Return the number of messages that faults with this verb have affected (see `LinkTraffic.effects`)."""
+        return sum(link.effects.get(verb, 0) for link in self.links)
 
 
 class MessagesLogged(msgspec.Struct, frozen=True, array_like=True, tag="messages"):

@@ -201,7 +201,7 @@ class Latency(LinkCommand, frozen=True, kw_only=True):
 
 
 class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
-    """Drops ("loss"), duplicates ("dup") or reorders ("reorder") each message with probability `chance`."""
+    """Affects each message with probability `chance`, in the way that `verb` names, such as "loss"."""
 
     verb: str
     chance: float

@@ -84,7 +84,7 @@ class UserNodeCheckers(Checkers):
         self._recovered_us: Micros = 0
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
-        self.idle_faults = IdleFaults(counts_losses=options.servers is None)
+        self.idle_faults = IdleFaults()
 
     def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.

@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 from cluster.faults.fault_table import ActiveFault
+from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import LINKS_MAX, LinkTraffic, TrafficCounted
 
 
 class IdleFaults:
     """Compares each fault's links with the traffic counters.
 
+    A fault with a probability must have affected a message. For the others, any traffic on their links is enough.
+
     The counters arrive twice per second, so traffic just before or after a fault can count for it. That can hide an
     idle fault, but cannot blame an effective one. Faults with the same text, as from `every`, count as one.
     """
 
-    def __init__(self, *, counts_losses: bool) -> None:
-        """With `counts_losses`, a `loss` fault must drop a message. Otherwise, any traffic on its links is enough."""
-        self._counts_losses = counts_losses
+    def __init__(self) -> None:
         self._watched: dict[int, ActiveFault] = {}
         self._ended: list[int] = []  # since the previous counters
         self._idle: dict[str, int] = {}  # text -> the first fault's ID
@@ -47,7 +48,7 @@ class IdleFaults:
     def _count(self, fault: ActiveFault, link: LinkTraffic | None) -> int:
         if link is None:
             return 0
-        return link.dropped if fault.kind == "loss" and self._counts_losses else link.sent
+        return link.effects.get(fault.kind, 0) if fault.kind in CHANCE_FIELDS else link.sent
 
     def describe(self) -> list[str]:
         return [f"fault #{number} ({text}) affected no traffic between nodes" for text, number in self._idle.items()]

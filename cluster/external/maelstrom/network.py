@@ -103,6 +103,7 @@ class Link(Counters):
         self.has_latency = ALL_CLIENTS not in (source.name, target.name)
         self.fault: LinkFault | None = None
         self.last_drop_fault = 0
+        self.effects = Counter[str]()
         self.delivered = 0
         self.in_flight = 0
         self.bandwidth = Throttle()
@@ -282,6 +283,8 @@ class Network:
     def _send_with_fault(self, message: Message, link: Link, fault: LinkFault) -> None:
         decision = decide(fault, len(message.line), self._rng)
         message.fault = decision.fault_id
+        for effect in decision.effects:
+            link.effects[effect] += 1
         if not decision.delays_us:
             self._drop(message, link, "partition" if fault.cut else "loss")
             return

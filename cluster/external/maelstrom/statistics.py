@@ -65,6 +65,7 @@ class TrafficSampler:
             sent_per_s=sent_per_s,
             dropped_per_s=dropped_per_s,
             fault=link.last_drop_fault,
+            effects=dict(link.effects),
         )
 
     def _sample_rates(self, counters: Counters, elapsed_s: float) -> tuple[float, float]:

@@ -196,22 +196,23 @@ async def test_flood_of_one_warning_hides_no_other():
 
 
 @pytest.mark.parametrize(
-    ("text", "target", "dropped", "is_idle"),
+    ("text", "target", "effects", "is_idle"),
     [
-        ("latency n0>n1 1s", "n1", 0, False),
-        ("latency n0>n1 1s", "n2", 0, True),
-        ("loss n0>n1 1%", "n1", 1, False),
-        ("loss n0>n1 1%", "n1", 0, True),
+        ("latency n0>n1 1s", "n1", {}, False),
+        ("latency n0>n1 1s", "n2", {}, True),
+        ("loss n0>n1 1%", "n1", {"loss": 1}, False),
+        ("loss n0>n1 1%", "n1", {"dup": 1}, True),
+        ("dup n0>n1 1%", "n1", {"dup": 1}, False),
+        ("reorder n0>n1 1%", "n1", {}, True),
     ],
 )
-async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, dropped, is_idle):
-    def count(target, sent, dropped=0):
-        run.checkers.handle_event(
-            TrafficCounted(0, links=(LinkTraffic("n0", target, sent, 0, dropped, 0, 0, 0, 0, 0),))
-        )
+async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, effects, is_idle):
+    def count(target, sent, effects):
+        link = LinkTraffic("n0", target, sent, 0, sent - 5, 0, 0, 0, 0, 0, effects=effects)
+        run.checkers.handle_event(TrafficCounted(0, links=(link,)))
 
     run = Run()
-    count(target, 5)
+    count(target, 5, {})
     plan = FaultPlan(links=(LinkFault("n0", "n1"),))
     run.checkers.idle_faults.record_active(
         ActiveFault(
@@ -226,8 +227,8 @@ async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, dr
         )
     )
     run.checkers.handle_event(FaultEnded(0, 1, "expired", ""))
-    count(target, 9, dropped)
-    count("n1", 20, 10)  # after the fault
+    count(target, 9, effects)
+    count("n1", 20, {"loss": 9, "reorder": 9})  # after the fault
     assert ["fault #1" in each.text for each in list_warnings(await run.finish())] == [True] * is_idle
 
 

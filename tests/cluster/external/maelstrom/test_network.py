@@ -10,6 +10,7 @@ from cluster.core.types import MS, SECOND
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.message import LineSplitter
 from cluster.external.maelstrom.network import INBOX_MESSAGES_MAX, STALL_TIMEOUT_US
+from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED
 from tests.cluster.external.maelstrom.harness import Harness
 
@@ -118,6 +119,15 @@ def test_throttled_link_drops_what_would_wait_longer_than_five_seconds(duplicate
     dropped = [record.reason for record in lab.records().values() if record.state == MESSAGE_DROPPED]
     assert dropped == ["throttle"] * (30 if duplicate else 10)
     assert lab.engine.network.inboxes["n1"].queued == 0
+
+
+@pytest.mark.parametrize(("verb", "field"), CHANCE_FIELDS.items())
+def test_link_counts_the_effects_of_a_fault_with_a_probability(verb, field):
+    lab = Harness()
+    lab.set_faults(("n0", "n1"), **{field: 1.0})
+    for number in range(3):
+        lab.write("n0", "n1", {"type": "ping", "number": number})
+    assert lab.engine.network.links["n0", "n1"].effects == {verb: 3}
 
 
 def test_duplicating_link_delivers_two_copies():

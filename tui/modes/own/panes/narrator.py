@@ -82,6 +82,8 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
         text += f" Stale leader: {join_names(stale)}."
     if dropped := view.traffic.counts.drops_by_fault.get(fault.id):
         text += f" Messages dropped: {format_number(dropped)}."
+    elif affected := view.traffic.counts.count_effects(fault.kind):
+        text += f" Messages affected in this run: {format_number(affected)}."
     return Narration(text, "warn", "Press H to heal, or 4 to trace the messages.")
 
 
