@@ -37,6 +37,7 @@ MESSAGE_DROPPED: Final = "dropped"
 
 # Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512
+ALTERATION_CHARS_MAX: Final = 64
 MESSAGES_MAX: Final = 2_000
 HELD_MAX: Final = 500
 STDERR_LINES_MAX: Final = 1_000  # per node
@@ -44,6 +45,18 @@ STDERR_CHARS_MAX: Final = 400
 LINKS_MAX: Final = 2_500
 TYPES_MAX: Final = 64
 INTERVENTIONS_MAX: Final = 200
+
+
+class Alteration(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A change to one value of a message's body, after the node sent it.
+
+    `path` locates the value, as in `entries[0].term`. `before` and `after` are JSON text, and `before` is "" if the
+    field was added. Each is truncated to `ALTERATION_CHARS_MAX` characters.
+    """
+
+    path: str
+    before: str
+    after: str
 
 
 class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -67,6 +80,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
             - "duplicate": A fault copied `cause`.
             - "manual": An operator created it.
         is_manual: Whether an operator held, released, dropped, edited, duplicated or sent it.
+        alteration: The latest change that is included in `body`, if any.
     """
 
     id: int
@@ -84,6 +98,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     cause: int = 0
     cause_kind: str = ""
     is_manual: bool = False
+    alteration: Alteration | None = None
 
 
 class StderrLine(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -186,7 +186,7 @@ class TraceBuilder:
         # Traffic to or from a client or service is always routine. Between nodes, only the frequent types are.
         if not (record.sender in self._nodes and record.dest in self._nodes):
             return True
-        key = (self._register_kind(record), record.state == MESSAGE_DROPPED)
+        key = (self._register_kind(record), record.state == MESSAGE_DROPPED or record.alteration is not None)
         if key not in self._recent:
             self._recent[key] = deque(maxlen=ROUTINE_MESSAGES_PER_NODE * len(self._nodes))
         times = self._recent[key]

@@ -20,6 +20,7 @@ import msgspec
 
 from cluster.causes.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.traffic import Alteration
 
 # ---- parts of a line -------------------------------------------------------------------------------------------------
 
@@ -34,6 +35,7 @@ class UserMessageSummary(MessageSummary, frozen=True, omit_defaults=True):
 
     body: str = ""
     is_manual: bool = False
+    alteration: Alteration | None = None
 
 
 class SendCause(Input, frozen=True, tag="origin"):
@@ -77,6 +79,18 @@ class FaultDropped(Claim, frozen=True):
     command: str
     count: int
     message_id: int = msgspec.field(name="message")
+
+    @property
+    def selected_message_id(self) -> int:
+        return self.message_id
+
+
+class MessagesAltered(Claim, frozen=True):
+    """`count` traced messages were delivered with an altered body. The first is `message_id`, at this step."""
+
+    count: int
+    message_id: int = msgspec.field(name="message")
+    alteration: Alteration
 
     @property
     def selected_message_id(self) -> int:

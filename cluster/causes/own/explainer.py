@@ -81,7 +81,7 @@ class ObservedExplainer(Explainer):
         record = payload.record
         body = record.body if len(record.body) <= SUMMARY_CHARS_MAX else f"{record.body[: SUMMARY_CHARS_MAX - 1]}…"
         sender, receiver, body = map(mask_controls, (record.sender, record.dest, body))
-        return UserMessageSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual)
+        return UserMessageSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual, record.alteration)
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
         """Return the body without its ids, so that the copies of a broadcast share a row in the diagram."""

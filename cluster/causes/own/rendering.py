@@ -22,6 +22,7 @@ from cluster.causes.own.claims import (
     MessageCited,
     MessageMissing,
     MessageRole,
+    MessagesAltered,
     NodeLosses,
     NodeObserved,
     NodeReceived,
@@ -45,7 +46,9 @@ from cluster.causes.rendering import (
 from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.traffic import Alteration
 from cluster.telemetry.turns import Turn
+from cluster.text.plaintext import mask_controls
 
 
 def find_leadership_change(turn: Turn) -> Leadership | None:
@@ -62,8 +65,14 @@ def describe_leadership(turn: Turn) -> str:
 
 @format_message_details.register
 def _render_message_details(message: UserMessageSummary) -> str:
-    """Return the start of the message's body, marked "manual" if an operator sent or changed the message."""
-    return f"{message.body}, manual" if message.is_manual else message.body
+    """Return the start of the message's body, marked if it was altered, or if an operator acted on the message."""
+    text = f"altered {format_alteration(message.alteration)}; {message.body}" if message.alteration else message.body
+    return f"{text}, manual" if message.is_manual else text
+
+
+def format_alteration(alteration: Alteration) -> str:
+    """Return `term: 3 → 2`."""
+    return mask_controls(f"{alteration.path}: {alteration.before or '(absent)'} → {alteration.after}")
 
 
 @format_pending_state.register
@@ -112,6 +121,12 @@ def _render_fault_dropped(claim: FaultDropped) -> str:
     dropped = format_count(claim.count, "message")
     command = display_command(claim.command)
     return f"fault #{claim.fault_id} ({command}) dropped {dropped}, starting with m{claim.message_id}"
+
+
+@render.register
+def _render_messages_altered(claim: MessagesAltered) -> str:
+    altered = format_count(claim.count, "altered message")
+    return f"{altered} arrived, starting with m{claim.message_id} ({format_alteration(claim.alteration)})"
 
 
 @render.register

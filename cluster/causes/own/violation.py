@@ -13,9 +13,9 @@ from typing import Final
 from cluster.causes.claim_builders import build_external_event_claim, build_turn_claim, group_losses
 from cluster.causes.claims import Claim, Omitted, TrafficLost
 from cluster.causes.explainer import ViolationQuery
-from cluster.causes.own.claims import AlsoViolated, EvidenceMissing, FaultDropped, LogGap, MessageRole
+from cluster.causes.own.claims import AlsoViolated, EvidenceMissing, FaultDropped, LogGap, MessageRole, MessagesAltered
 from cluster.causes.own.evidence import Evidence
-from cluster.causes.own.exchanges import Period, cite_message, list_stderr
+from cluster.causes.own.exchanges import Period, cite_message, find_messages, list_stderr, outcome_step, record_of
 from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.own.witness import explain_witness
 from cluster.causes.trace import RunTrace
@@ -57,6 +57,7 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in claims]),
         *_shorten(_list_crashes(trace, period.last)),
         *_shorten(_list_drops(trace, period)),
+        *_count_alterations(trace, period.last),
         *([EvidenceMissing(step, LogGap.STDERR_LIMIT, missing_lines)] if missing_lines else []),
     ]
 
@@ -141,6 +142,20 @@ def _list_drops(trace: RunTrace, period: Period) -> list[Claim]:
     for (sender, receiver), lost_on_link in by_link.items():
         claims += [TrafficLost(step, sender, receiver, losses) for step, losses in group_losses(trace, lost_on_link)]
     return sorted(claims, key=lambda claim: abs(claim.step - period.first))
+
+
+def _count_alterations(trace: RunTrace, until_step: int) -> list[Claim]:
+    altered = [
+        (outcome_step(message), message.sent.number, alteration)
+        for message in find_messages(trace, Period(0, until_step))
+        if (alteration := record_of(message.sent).alteration)
+        and message.received
+        and outcome_step(message) <= until_step
+    ]
+    if not altered:
+        return []
+    step, message_id, alteration = min(altered, key=lambda each: each[0])
+    return [MessagesAltered(step, len(altered), message_id, alteration)]
 
 
 def _shorten(claims: list[Claim]) -> list[Claim]:

@@ -15,7 +15,7 @@ from cluster.commands.targets import Targets, is_client_name
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.external.maelstrom.control import BreakpointHit, ProblemKind
-from cluster.external.maelstrom.message import Message, parse_line
+from cluster.external.maelstrom.message import Message, build_alteration, parse_line
 from cluster.external.maelstrom.network import Network
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.traffic import InterceptionChanged
@@ -210,7 +210,10 @@ class Interceptor:
             raise UsageError(f"cannot edit {_describe_message(message)}: {error}") from error
         if not isinstance(document["body"], dict):
             raise UsageError(f"cannot edit {_describe_message(message)}: its body is not a JSON object")
-        document["body"][edit.field] = msgspec.json.decode(edit.value)
+        body = document["body"]
+        before = msgspec.json.encode(body[edit.field]) if edit.field in body else b""
+        body[edit.field] = msgspec.json.decode(edit.value)
         message.is_manual = True
-        self._network.rewrite(message, parse_line(message.id, message.sender, msgspec.json.encode(document)))
+        edited = parse_line(message.id, message.sender, msgspec.json.encode(document))
+        self._network.rewrite(message, edited, build_alteration(edit.field, before, edit.value.encode()))
         return f"set {edit.field}={edit.value} in {_describe_message(message)}"

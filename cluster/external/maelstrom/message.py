@@ -14,6 +14,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
+from cluster.telemetry.traffic import ALTERATION_CHARS_MAX, Alteration
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024
 TYPE_CHARS_MAX: Final = 64
@@ -75,6 +76,7 @@ class Message(msgspec.Struct, gc=False, eq=False):
     is_logged: bool = False
     is_manual: bool = False
     flaw: str = ""
+    alteration: Alteration | None = None
 
 
 _decode_envelope = msgspec.json.Decoder(Envelope).decode
@@ -135,6 +137,14 @@ def _parse_unusual_line(line: bytes) -> Body:
 
 def build_line(src: str, dest: str, body: Any) -> bytes:
     return msgspec.json.encode({"src": src, "dest": dest, "body": body})
+
+
+def build_alteration(path: str, before: bytes, after: bytes) -> Alteration:
+    """Describe the replacement of one JSON value, within the size limit of a record."""
+    texts = (path, before.decode(), after.decode())
+    return Alteration(
+        *(text if len(text) <= ALTERATION_CHARS_MAX else f"{text[: ALTERATION_CHARS_MAX - 1]}…" for text in texts)
+    )
 
 
 def raw_body(message: Message) -> bytes:

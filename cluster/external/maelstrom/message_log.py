@@ -77,6 +77,7 @@ class MessageLog:
             cause=cause_id,
             cause_kind=cause_kind,
             is_manual=message.is_manual,
+            alteration=message.alteration,
         )
         if len(message.line) <= _RECENT_LINE_BYTES_MAX:
             self.recent[message.id] = message
@@ -115,7 +116,8 @@ class MessageLog:
             changed_us=self._clock.machine_us,
             fault=message.fault,
             is_manual=message.is_manual,
-            body=_body_text(message) if message.is_manual else record.body,
+            body=record.body if message.alteration is record.alteration else _body_text(message),
+            alteration=message.alteration,
         )
         if state in (MESSAGE_IN_FLIGHT, MESSAGE_HELD):
             self._undelivered[message.id] = record

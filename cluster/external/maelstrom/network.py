@@ -34,6 +34,7 @@ from cluster.telemetry.traffic import (
     MESSAGE_HELD,
     MESSAGE_IN_FLIGHT,
     TYPES_MAX,
+    Alteration,
 )
 
 # An inbox is full once it exceeds either of these two limits.
@@ -304,6 +305,7 @@ class Network:
             self.next_id(), message.line, message.sender, message.src, message.dest, message.type, message.header
         )
         copy.fault = message.fault
+        copy.alteration = message.alteration
         copy.is_manual = is_manual
         inbox = self._link_of(copy).target
         inbox.queued += 1
@@ -474,11 +476,12 @@ class Network:
         if message.is_logged:
             self.log.update(message, MESSAGE_IN_FLIGHT)
 
-    def rewrite(self, message: Message, edited: Message) -> None:
+    def rewrite(self, message: Message, edited: Message, alteration: Alteration) -> None:
         """Replace the content of a held or in-flight message."""
         self._link_of(message).target.queued_bytes += len(edited.line) - len(message.line)
         message.line = edited.line
         message.type = edited.type
         message.header = edited.header
+        message.alteration = alteration
         if message.is_logged:
             self.log.update(message, MESSAGE_HELD if message.id in self.held else MESSAGE_IN_FLIGHT)

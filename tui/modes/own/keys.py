@@ -10,7 +10,9 @@ from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
+from cluster.commands.dialect import LabKind
 from tui.modes.lab import keys as lab_keys
+from tui.modes.lab.fault_menus import menu_choices
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
@@ -24,6 +26,8 @@ _SHARED_ACTION_NAMES = (
 )
 # Help texts that replace the built-in lab's, by action name.
 _DESCRIPTIONS = {
+    "degrade": "Degrade the target's links: "
+    f"{', '.join(choice.label for choice in menu_choices('degrade', LabKind.MESSAGE_NODES).values())}.",
     "restart": "Restart the target. The node keeps its data directory and receives a new init message.",
     "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
     "Your program's clock keeps running, so overdue timers fire on resume.",

@@ -13,6 +13,7 @@ from cluster.causes.diagram import build_rows
 from cluster.causes.diagram_rows import BROADCAST, EXTERNAL_EVENT, FOLD, LOSS, MESSAGE
 from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
+from cluster.causes.rendering import render
 from cluster.telemetry import events as e
 from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.traffic import (
@@ -20,6 +21,7 @@ from cluster.telemetry.traffic import (
     MESSAGE_DROPPED,
     MESSAGE_HELD,
     TYPES_MAX,
+    Alteration,
     MessagesLogged,
     RunChecked,
 )
@@ -60,6 +62,18 @@ def test_violation_lists_the_witness_and_the_faults_that_dropped_messages():
     _, witness, dropped = (reason.claim for reason in ask(lost_broadcast(), "why violation").reasons)
     assert witness.observation == "n1 never read 17"
     assert dropped == FaultDropped(dropped.step, 1, "cut n0 | n1,n2", 1, 4)
+
+
+def test_violation_counts_the_altered_messages_that_arrived():
+    lab = SampleLab()
+    change = Alteration("values[0]", "4", "5")
+    lab.send("n0", "n1", {"type": "gossip", "values": [5]}, MESSAGE_DROPPED, reason="down", alteration=change)
+    lab.send("n0", "n1", {"type": "gossip", "values": [4]})
+    first = lab.send("n0", "n2", {"type": "gossip", "values": [5]}, alteration=change)
+    lab.send("n0", "n1", {"type": "gossip", "values": [5]}, alteration=change)
+    lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", "violated", "unexpected: [5]", 1))
+    texts = [render(reason.claim) for reason in ask(lab, "why violation").reasons]
+    assert f"2 altered messages arrived, starting with m{first} (values[0]: 4 → 5)" in texts
 
 
 @pytest.mark.parametrize("checks", [("broadcast", "protocol"), ("protocol", "broadcast"), ("protocol", "linearizable")])

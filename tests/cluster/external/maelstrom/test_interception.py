@@ -63,6 +63,9 @@ def test_edit_changes_one_field_and_marks_the_record(holding):
     holding.command("deliver")
     assert holding.bodies("n1")[0] == {"type": "vote", "term": {"a": "b|c"}}
     assert [record.type for record in holding.records().values() if record.is_manual] == ["vote"]
+    (edited,) = (record for record in holding.records().values() if record.alteration)
+    assert (edited.alteration.path, edited.alteration.after) == ("term", '{"a": "b|c"}')
+    assert "b|c" in edited.body
     assert holding.engine.network.inboxes["n1"].queued_bytes == 0
 
 

@@ -72,7 +72,8 @@ def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]
     short = _SHORT_LABELS.get(sent.kind, sent.kind)
     match sent.message:
         case ObservedMessage() as message:
-            return _user_node_message_labels(kind, message)
+            plain = _user_node_message_labels(kind, message)
+            return (*(f"altered {text}" for text in plain), "altered", "alt") if message.record.alteration else plain
         case RequestVoteResponse(granted=granted, pre=True):
             texts: tuple[str, ...] = (
                 ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")

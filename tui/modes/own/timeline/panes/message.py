@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
 from cluster.causes.own.explainer import ObservedProtocols
+from cluster.causes.own.rendering import format_alteration
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.commands import display_command
 from cluster.core.types import MS, Micros
@@ -77,6 +78,8 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
         (f"  src {record.src}" if record.src != record.sender else "", "dim"),
         ("  (manual)" if record.is_manual else "", "warn"),
     )
+    if record.alteration is not None:
+        yield from _labelled_rows("altered", format_alteration(record.alteration), width, "bad")
     yield from _body_rows(record, width, max(2, height - _LINES_RESERVED_FROM_BODY))
     yield from _labelled_rows("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
     moments = {sent.sender: sent.at_us}
