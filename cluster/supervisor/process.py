@@ -25,7 +25,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 import msgspec
 
@@ -52,11 +52,7 @@ from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.servers import count_ports
-from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded, UserNodeOptions
-
-if TYPE_CHECKING:
-    from cluster.external.lab.executor import UserNodeExecutor
-    from cluster.external.lab.lab import UserNodeLab
+from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -203,11 +199,13 @@ async def _serve(
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        lab_type, executor_type = _import_user_node_classes(spec.user_nodes)
-        lab = lab_type(
+        from cluster.external.lab.executor import UserNodeExecutor  # a built-in lab starts faster without these
+        from cluster.external.lab.lab import UserNodeLab
+
+        lab = UserNodeLab(
             spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
         )
-        executor = executor_type(lab)
+        executor = UserNodeExecutor(lab)
         start = partial(lab.start, executor.execute)
     attach_server = LabAttachServer(
         event_hub,
@@ -263,19 +261,6 @@ async def _serve(
     output_files.flush()
     lab.save_commit_index()
     return clean and not failed
-
-
-def _import_user_node_classes(options: UserNodeOptions) -> tuple[type[UserNodeLab], type[UserNodeExecutor]]:
-    """Import the lab and executor classes for user-supplied nodes or servers. A built-in lab does not need them."""
-    if options.servers is None:
-        from cluster.external.lab.executor import UserNodeExecutor
-        from cluster.external.lab.lab import UserNodeLab
-
-        return UserNodeLab, UserNodeExecutor
-    from cluster.external.lab.server_executor import ServerExecutor
-    from cluster.external.lab.server_lab import ServerLab
-
-    return ServerLab, ServerExecutor
 
 
 def _start_built_in_lab(lab: Lab) -> None:

@@ -1,8 +1,8 @@
-"""Checks a run of user-supplied nodes (`faultline own`), and decides whether the run tested anything.
+"""Checks a run of message nodes or servers from what the router observes, and decides whether it tested anything.
 
-The nodes are either *Maelstrom nodes*, which exchange JSON messages on stdin and stdout, or *servers* such as etcd.
-The checks use what the *router* observes: the process that carries the nodes' traffic and runs the clients. The main
-check verifies the client history, for example for linearizability. The constants below name the other checks.
+The main check verifies the client history, for example for linearizability. The constants below name the other checks.
+With servers, `DurabilityCheck` also verifies the acknowledged writes, and two leaders without terms cause only a
+warning, because some systems allow them.
 
 A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 """
@@ -20,8 +20,10 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
+from cluster.external.lab.durability import DurabilityCheck
 from cluster.external.lab.history_checks import create_history_check
 from cluster.external.lab.idle_faults import IdleFaults
+from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.lab.successes import SuccessCounter, describe_failed_type
 from cluster.external.maelstrom.control import Problem, ProblemKind
@@ -29,13 +31,13 @@ from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
-from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
 from cluster.telemetry.violations import ViolationDetail
 
-PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes
+PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
@@ -59,14 +61,17 @@ _RECOVERY_US: Micros = 6 * SECOND  # a request that a fault lost can time out th
 
 
 class UserNodeCheckers(Checkers):
-    """The checks of a lab of user-supplied nodes."""
-
     def __init__(
         self, options: UserNodeOptions, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
     ) -> None:
         super().__init__(publish, record_line, clock)
         self._options = options
         self._check = create_history_check(options)
+        self._servers = options.servers.servers if options.servers else ()
+        self._server_names = {server.node: server.name for server in self._servers}
+        self._durability = DurabilityCheck(self._server_names)
+        self._overlaps = LeaderOverlaps()
+        self._first_bypass = ""
         self._opened_us: Micros = 0
         self._last_line_us: Micros = 0
         self._is_finishing = False
@@ -106,7 +111,10 @@ class UserNodeCheckers(Checkers):
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
 
     def _feed_check(self, line: HistoryLine) -> None:
-        self._check.feed(line)
+        if self._servers and line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
+            self._durability.feed(line)
+        else:
+            self._check.feed(line)
 
     def handle_event(self, event: Event) -> None:
         match event:
@@ -117,6 +125,9 @@ class UserNodeCheckers(Checkers):
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
                 self.idle_faults.record_traffic(event)
+                for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
+                    kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
+                    self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap)))
             case MessagesManipulated():
                 self._were_requests_blocked = True
             case RoleReported(role="leader") if event.term:
@@ -124,13 +135,18 @@ class UserNodeCheckers(Checkers):
             case FaultBegan():
                 self._active_fault_ids.add(event.id)
                 self._has_nemesis_acted |= event.by == NEMESIS
-                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._options.servers)
+                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._servers)
                 self._partitions.record_began(event)
             case FaultEnded():
                 self._active_fault_ids.discard(event.id)
                 self._recovered_us = event.at_us + _RECOVERY_US
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
+
+    def _describe_leaders(self, overlap: Overlap) -> str:
+        count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
+        term = f" in term {overlap.term}" if overlap.term else ""
+        return f"{count} leaders{term}: {' and '.join(self._server_names[node] for node in overlap.nodes)}"
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""
@@ -144,6 +160,8 @@ class UserNodeCheckers(Checkers):
         self._publish(NodeWarning(problem.node, now, text + suppressed))
         if problem.kind is ProblemKind.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
+        elif problem.kind is ProblemKind.BYPASS:
+            self._first_bypass = self._first_bypass or problem.text
         elif problem.kind is ProblemKind.WARNING and self._options.is_strict:
             self._fail_check(STRICT, problem)
         elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
@@ -164,8 +182,10 @@ class UserNodeCheckers(Checkers):
         self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
 
     def _count_checked(self) -> dict[str, int]:
-        """Return how many items each check has examined: messages for `PROTOCOL`, terms for `ELECTION_SAFETY`."""
-        checked = {PROTOCOL: self._traffic.messages}
+        """Return how many items (messages, servers, requests or terms) each check has examined."""
+        checked = {NO_CRASHES: len(self._servers)} if self._servers else {PROTOCOL: self._traffic.messages}
+        if any(server.client and server.client.command for server in self._servers):
+            checked[PROTOCOL] = self.stats.counts["invoke"]
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
         return checked
@@ -222,6 +242,8 @@ class UserNodeCheckers(Checkers):
         self._emit_problem_statuses(now)
         if self._options.availability:
             self._emit_status(AVAILABILITY, self._check_availability(), now)
+        if self._servers and self._options.workload == "lin-kv":
+            self._emit_status(self._durability.name, self._durability.finish(), now)
 
     def _check_availability(self) -> CheckStatus:
         invoked = self.stats.counts["invoke"]
@@ -234,6 +256,8 @@ class UserNodeCheckers(Checkers):
 
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
+        if not self._options.workload:
+            return self._describe_missing_fault()
         if self._unsupported:
             return self._unsupported
         if self._successes.last_failures:
@@ -245,18 +269,28 @@ class UserNodeCheckers(Checkers):
     def _describe_missing_fault(self) -> str:
         if self._options.nemesis and not self._has_nemesis_acted:
             return "the run ended before the nemesis injected a fault; use a longer --for"
-        return self._describe_ineffective_partition()
-
-    def _describe_ineffective_partition(self) -> str:
-        """Describe a partition that dropped no message although the nodes exchanged messages, or return ""."""
-        number = (
-            self._partitions.find_without_drops(self._traffic.drops_by_fault) if self._traffic.node_messages else None
-        )
-        return "" if number is None else f"partition #{number} dropped no message between nodes"
+        if self._first_bypass:
+            return self._first_bypass
+        if self._traffic.node_messages:
+            number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
+            effect = "blocked no traffic between servers" if self._servers else "dropped no message between nodes"
+            return "" if number is None else f"partition #{number} {effect}"
+        if self._servers and self._partitions.has_partitions:
+            return (
+                "no connection between servers passed through a proxy; configure the servers to advertise their "
+                "{PORT.proxy} ports"
+            )
+        return ""
 
     def _build_notes(self) -> tuple[str, ...]:
         """Return caveats about the result, for example that many operations timed out without a fault."""
-        notes = []
+        notes = [
+            f"{self._describe_leaders(overlap)} "
+            f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
+            for overlap in self._overlaps.confirmed
+        ]
+        if not self._options.workload:
+            notes.append("no workload ran, so no client history was checked")
         if self._partitions.has_partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
         invoked = self.stats.counts["invoke"]
@@ -269,9 +303,12 @@ class UserNodeCheckers(Checkers):
 
     def _compute_metrics(self) -> dict[str, float]:
         metrics = {}
-        if invoked := self.stats.counts["invoke"]:
+        invoked = self.stats.counts["invoke"]
+        if invoked and not self._servers:  # a byte stream has no messages to count
             metrics["server_messages_per_op"] = round(self._traffic.non_client_messages / invoked, 2)
         if latencies := sorted(self._all_latencies_us):
             for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):
                 metrics[f"latency_{name}_ms"] = quantile(latencies, fraction) / MS
-        return metrics
+        if self._overlaps.total_us:
+            metrics["two_leaders_ms"] = self._overlaps.total_us // MS
+        return metrics | {f"lost_writes.{node}": count for node, count in self._durability.count_lost().items()}

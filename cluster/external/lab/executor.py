@@ -1,10 +1,4 @@
-"""Executes operator commands against a lab (a local test cluster) whose nodes run the user's own program.
-
-For example, `put` writes a key, and `hold` keeps messages from being delivered.
-
-The *router* is the process that carries the messages between the nodes and runs the workload clients. Commands that
-concern messages or clients are forwarded to it.
-"""
+"""Executes commands against a lab of message nodes or servers. The router runs those that concern traffic."""
 
 from __future__ import annotations
 
@@ -20,11 +14,15 @@ from cluster.external.lab.lab import UserNodeLab
 from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
 
 _BUILT_IN_CONDITIONS = ("suspected", "voter")  # the `expect` conditions that only the built-in nodes support
 _DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
+_NO_WORKLOAD = (
+    "the lab has no workload client: add a `client` setting to the server file, or use the server's own client"
+)
 
 
 class UserNodeExecutor(CommandExecutor):
@@ -38,6 +36,8 @@ class UserNodeExecutor(CommandExecutor):
 
     def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         parsed: BaseCommand = command
+        if isinstance(parsed, model.Workload) and parsed.rate != 0 and not self._lab.options.workload:
+            raise UsageError(_NO_WORKLOAD)
         self._check_phase(parsed)
         if isinstance(parsed, user_nodes.Finish):
             self._expectations.cancel_all_repeated()
@@ -65,16 +65,24 @@ class UserNodeExecutor(CommandExecutor):
         if phase == PHASE_FINISHED and isinstance(command, model.Get | user_nodes.Send):
             return
         if phase not in (PHASE_FINISHING, PHASE_FINISHED):
-            raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
+            raise UsageError(self._lab.target.starting_error)
         if isinstance(command, user_nodes.Finish):
             raise AlreadySatisfied("the run has already finished")
-        raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
+        raise UsageError(self._lab.target.finished_error)
 
     def _check_client_operation(self, command: model.Put | model.Get) -> None:
         """Raise `UsageError` if this `put` or `get` cannot run, for example because the workload is not key-value."""
         workload = self._lab.options.workload
+        has_servers = bool(self._lab.target.servers)
+        if not workload:
+            raise UsageError(_NO_WORKLOAD)
         if workload != "lin-kv":
-            raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead")
+            advice = "" if has_servers else ": use 'send' instead"
+            raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}{advice}")
+        if has_servers and isinstance(command, model.Put) and command.key.startswith(SINGLE_WRITER_KEY_PREFIX):
+            raise UsageError(
+                f"keys that start with {SINGLE_WRITER_KEY_PREFIX} are reserved for the write durability check"
+            )
         if isinstance(command, model.Get) and command != model.Get(command.key):
             raise UsageError(
                 f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"

@@ -1,7 +1,6 @@
-"""A lab of user-supplied nodes, and the phases of its run: start, workload and nemesis, final reads and checks.
+"""A lab of message nodes or servers, and the phases of its run: start, workload and nemesis, final reads and checks.
 
-The *nemesis* injects one random fault at a time, and leaves the cluster healed between faults. The *router* is the
-process that carries the nodes' messages and runs the clients.
+The *nemesis* injects one random fault at a time, and leaves the cluster healed between faults.
 """
 
 from __future__ import annotations
@@ -9,15 +8,14 @@ from __future__ import annotations
 import asyncio
 import os
 import random
-import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.checkers import UserNodeCheckers
 from cluster.external.lab.crash_logs import find_error
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
@@ -25,7 +23,6 @@ from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.lab.router_link import RouterLink
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.nemesis import Nemesis
-from cluster.faults.plan import FaultPlan
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Report, Started
 from cluster.supervisor.event_hub import EventHub
@@ -35,7 +32,7 @@ from cluster.supervisor.repetition import ExecuteCommand
 from cluster.supervisor.workload import Workload
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
-from cluster.telemetry.control import HistoryBatch, SetFaultPlan, SetRate
+from cluster.telemetry.control import HistoryBatch, SetRate
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.roster import find_running_leader
@@ -45,6 +42,7 @@ from cluster.telemetry.view import ClusterView
 NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
 NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
 FOREVER_US: Micros = 365 * 86_400 * SECOND
+ADAPTER_RESTART_S = 1.0
 
 
 class RouterWorkload(Workload):
@@ -62,7 +60,7 @@ class RouterWorkload(Workload):
 
 
 class UserNodeLab(Lab):
-    """A lab whose nodes run the user's program, and exchange their messages through the router.
+    """A lab that runs the target's programs, whose traffic passes through the router.
 
     Args:
         record_event: Writes an event to the lab's recording, without sending it to attached dashboards.
@@ -89,6 +87,7 @@ class UserNodeLab(Lab):
         assert spec.user_nodes is not None, "this class is only for user-supplied nodes"
         self.options = spec.user_nodes
         super().__init__(spec, resources, event_hub, children, tasks, record_history)
+        self.target = self.launcher.target
         self._record_event = record_event
         self._end = request_shutdown
         self.router = RouterLink(self._handle_router_report)
@@ -102,7 +101,6 @@ class UserNodeLab(Lab):
         return UserNodeCheckers(self.options, self.event_hub.emit, record_history, self.clock)
 
     def _build_opened_event(self) -> e.LabOpened:
-        program = shlex.join(argument.decode(errors="replace") for argument in self.options.command)
         return replace(
             super()._build_opened_event(),
             profile="",
@@ -110,7 +108,8 @@ class UserNodeLab(Lab):
             kind=traffic.KIND_USER_NODES,
             workload=self.options.workload,
             consistency=self.options.consistency,
-            program=program[:LINE_CHARS_MAX],
+            program=self.target.description[:LINE_CHARS_MAX],
+            servers=self.target.server_infos,
             log_dir=os.fspath(self.launcher.log_dir),
         )
 
@@ -155,12 +154,22 @@ class UserNodeLab(Lab):
             self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
 
     async def _start_nodes(self) -> None:
-        for node in self.launcher.nodes:
-            self.launcher.start_node(node, "started")
-        # The router reports a node that does not respond in time.
-        await self.event_hub.wait_until(
-            lambda view: all(node.process == "up" for node in view.nodes.values()), FOREVER_US
-        )
+        """Start each node once its dependencies are up, and wait for all. The router reports one that is too slow."""
+        waiting = list(self.launcher.nodes)
+
+        def list_startable(view: ClusterView) -> list[NodeId]:
+            return [node for node in waiting if _are_up(view, self.target.programs[node].depends_on)]
+
+        while waiting:
+            await self.event_hub.wait_until(lambda view: bool(list_startable(view)), FOREVER_US)
+            if self.phase != traffic.PHASE_STARTING:
+                return
+            for node in list_startable(self.event_hub.view):
+                waiting.remove(node)
+                self.launcher.start_node(node, "started")
+        await self.event_hub.wait_until(lambda view: _are_up(view, self.launcher.nodes), FOREVER_US)
+        if self.target.servers:
+            await self.router.request(control.AwaitCluster)
 
     async def _finish_after_delay(self, duration_us: Micros) -> None:
         await self.clock.sleep(duration_us)
@@ -227,7 +236,8 @@ class UserNodeLab(Lab):
         self.time.handle_event(event)
         match event:
             case e.FaultPlanChanged(plan=plan):
-                self._send_plan(plan)
+                partitions = tuple(link for fault in self.fault_table.active() for link in fault.plan.links if link.cut)
+                self.router.send(control.SetPlan(plan, partitions))
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():
@@ -237,14 +247,20 @@ class UserNodeLab(Lab):
                 if paused != self._paused:
                     self._paused = paused
                     self.router.send(control.SetPaused(paused))
+            case e.NodeReady(node=node) if control.adapter_process_name(node) in self.target.programs:
+                self._start_adapter(node)
             case e.UnexpectedExit():
                 self._handle_exit(event)
             case e.CheckStatusChanged(state="violated") if self.options.nemesis:
                 self.finish()
 
-    def _send_plan(self, plan: FaultPlan) -> None:
-        """Send the current network faults to the router, which applies them."""
-        self.router.send(SetFaultPlan(plan))
+    def _start_adapter(self, node: NodeId) -> None:
+        if self.fleet.should_run(node) and not self.is_shutting_down and self.phase != traffic.PHASE_FAILED:
+            self.fleet.set_running(control.adapter_process_name(node), True, "started")
+
+    async def _restart_adapter(self, node: NodeId) -> None:
+        await asyncio.sleep(ADAPTER_RESTART_S)
+        self._start_adapter(node)
 
     def handle_process_report(self, report: Report) -> None:
         """Handle a change in a process's state. If a node has exited, first let the router save the node's stderr."""
@@ -272,26 +288,29 @@ class UserNodeLab(Lab):
             self._fail(f"the router {status}{cause}")
         elif name in self._daemonized:
             self._fail(
-                f"{self.launcher.display_name(name)} exited and left background processes, which faultline killed; "
+                f"{self.target.programs[name].name} exited and left background processes, which faultline killed; "
                 f"configure it to run in the foreground (see {self.launcher.log_path(name)})"
             )
         elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
             self._report_exit(exit, status, cause)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
-        """Report a node's unexpected exit, which aborts a run that is still starting.
-
-        Later, the exit is a violation, unless a signal from outside caused it.
+        """Report a program's unexpected exit, which aborts a run that is still starting.
 
         `status` and `cause` are fragments of the error message, such as "exited with status 1" and ": KeyError".
         """
-        name = exit.process
-        log = f"(see {self.launcher.log_path(name)})"
+        program = self.target.programs[exit.process]
+        log = f"(see {self.launcher.log_path(exit.process)})"
         if self.phase == traffic.PHASE_STARTING:
-            self._fail(f"{name} {status} during init{cause} {log}")
+            advice = "; a server must stay in the foreground" if program.setup and exit.exit_code == 0 else ""
+            self._fail(f"{program.name} {status} during {self.target.startup_name}{cause}{advice} {log}")
+        elif program.is_adapter:  # many adapters exit when a fault breaks their connection
+            text = f"{program.name} {status}{cause}; restarting it {log}"
+            self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
+            self.tasks.create_task(self._restart_adapter(program.node))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
-            text = f"{name} {status}{cause} {log}"
-            self.checkers.report_problem(control.Problem(name, control.ProblemKind.VIOLATION, text))
+            text = f"{program.name} {status}{cause} {log}"
+            self.checkers.report_problem(control.Problem(program.node, self.target.crash_kind, text))
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
         """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""
@@ -313,9 +332,17 @@ class UserNodeLab(Lab):
                     self.fleet.mark_ready(event)
             case control.Problem(kind=control.ProblemKind.FATAL):
                 self._fail(f"{report.text} (see {self.launcher.log_path(report.node)})")
+            case control.Problem(kind=control.ProblemKind.ADAPTER_FATAL) if self.phase == traffic.PHASE_STARTING:
+                self._fail(f"{report.text} (see {self.launcher.log_path(control.adapter_process_name(report.node))})")
+            case control.Problem(kind=control.ProblemKind.MISCONFIGURED):
+                self._fail(report.text, is_usage_error=True)
             case control.Problem():
                 self.checkers.report_problem(report)
             case control.BreakpointHit() if self.phase == traffic.PHASE_RUNNING and not self.is_shutting_down:
                 self.time.ensure_frozen()
             case control.BreakpointHit():
                 self.router.send(control.SetFrozen(False))
+
+
+def _are_up(view: ClusterView, nodes: Iterable[NodeId]) -> bool:
+    return all(view.nodes[node].process == "up" for node in nodes)

@@ -19,7 +19,7 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 from cluster.external.server_file.model import Server
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.telemetry.control import SetFaultPlan, SetRate
+from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
@@ -34,6 +34,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         control_path: The socket on which the supervisor accepts the router's connection.
         pipes_path: The socket over which each new node process passes its pipes to the router.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
+        names: The name of each process in messages and log files, by process name.
         servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
         proxies: One (server, proxy's port, server's port) tuple for each proxied port.
     """
@@ -47,6 +48,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     clock_path: str = ""
     log_dir: str = ""
     records_stdin: bool = False
+    names: dict[str, str] = {}
     servers: tuple[Server, ...] = ()
     proxies: tuple[tuple[NodeId, int, int], ...] = ()
 
@@ -62,7 +64,7 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of one node process. `epoch` increases each time the node is started.
 
     Attributes:
-        process: The process's name if it differs from `node`, as an adapter's does. Otherwise "".
+        process: The process's name, which differs from `node` for an adapter.
         server: Set if the program is a server, which exchanges no messages on stdin and stdout.
     """
 
@@ -72,7 +74,7 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
     python_path: bytes
     data_dir: str
     pipes_path: str
-    process: str = ""
+    process: str
     server: ServerSetup | None = None
 
 
@@ -96,8 +98,8 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
     nodes: tuple[NodeId, ...]
 
 
-class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request to replace the active network faults between servers. Other programs use `SetFaultPlan`.
+class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to replace the active network faults.
 
     Attributes:
         plan: The combined fault on each link.
@@ -139,17 +141,7 @@ class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
 
 
-ToRouter = (
-    AwaitCluster
-    | SetFaultPlan
-    | SetServerPlan
-    | SetRate
-    | SetFrozen
-    | SetPaused
-    | RunCommand
-    | DrainOutput
-    | AwaitQuiescence
-)
+ToRouter = AwaitCluster | SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------
 

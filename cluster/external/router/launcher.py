@@ -45,7 +45,7 @@ def run(payload: bytes) -> None:
     stderr_read, stderr_write = os.pipe()
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(spec.pipes_path)
-        handover = msgspec.msgpack.encode(Handover(spec.process or spec.node, spec.epoch, os.getpid()))
+        handover = msgspec.msgpack.encode(Handover(spec.process, spec.epoch, os.getpid()))
         socket.send_fds(connection, [handover], [stdin_read, stdin_write, stdout_read, stderr_read])
         connection.recv(1)  # once the router has the pipes, it reads all output, however early the program exits
     if spec.server is None:

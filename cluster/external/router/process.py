@@ -51,7 +51,7 @@ from cluster.external.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.external.router.quiescence import QuiescenceWait
 from cluster.external.router.stderr_log import StderrLog
 from cluster.net.framing import Codec, FrameSplitter
-from cluster.telemetry.control import SetFaultPlan, SetRate
+from cluster.telemetry.control import SetRate
 from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 
 _TICK_US: Micros = 50 * MS
@@ -174,7 +174,7 @@ class Router:
 
     def _handle_control(self, message: control.ToRouter) -> None:
         match message:
-            case SetFaultPlan(plan=plan):
+            case control.SetPlan(plan=plan):
                 self._network.set_plan(plan)
             case SetRate(rate=rate):
                 self._engine.set_rate(rate)

@@ -223,7 +223,7 @@ class ServerRouter:
 
     def _handle_control(self, message: control.ToRouter) -> None:
         match message:
-            case control.SetServerPlan(plan=plan, partitions=partitions):
+            case control.SetPlan(plan=plan, partitions=partitions):
                 self._proxy.set_plan(plan, partitions)
                 self._bypasses.set_plan(plan)
                 for node in self._spec.nodes:

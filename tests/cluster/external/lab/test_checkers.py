@@ -28,12 +28,10 @@ from cluster.telemetry.view import EMPTY
 class Run:
     """A lin-kv run with the given number of successful writes."""
 
-    checkers_type = UserNodeCheckers
-
     def __init__(self, writes=SUCCESSES_MIN, **options):
         self.events = []
         spec = UserNodeOptions(command=(), **options)
-        self.checkers = self.checkers_type(spec, self.events.append, lambda line: None, LabClock())
+        self.checkers = UserNodeCheckers(spec, self.events.append, lambda line: None, LabClock())
         self.value = "1" if writes else None
         for _ in range(writes):
             self.operate("write", (self.value,), "ok", (self.value,))

@@ -6,7 +6,6 @@ import pytest
 
 from cluster.core.types import MS
 from cluster.external.lab.checkers import SUCCESSES_MIN
-from cluster.external.lab.server_checkers import ServerCheckers
 from cluster.external.maelstrom.control import Problem, ProblemKind
 from cluster.external.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch
@@ -20,8 +19,6 @@ FILE = ServerFile(
 
 
 class ServerRun(Run):
-    checkers_type = ServerCheckers
-
     def __init__(self, workload="lin-kv"):
         super().__init__(SUCCESSES_MIN if workload else 0, servers=FILE, workload=workload)
 

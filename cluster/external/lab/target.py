@@ -1,0 +1,130 @@
+"""The *target*: the system under test, as the supervisor sees it.
+
+`describe_target` reduces message nodes and servers to the same description, from which the lab works.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from cluster.core.types import NodeId
+from cluster.external.maelstrom.control import ProblemKind, ServerSetup, adapter_process_name
+from cluster.external.server_file.model import Allocation, Server, ServerFile
+from cluster.external.server_file.placeholders import expand_servers
+from cluster.supervisor.launcher import LabResources
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.servers import ServerInfo, ServerPort
+from cluster.telemetry.specs import UserNodeOptions
+
+
+class Program(NamedTuple):
+    """One of the user's processes: a message node, a server, or the adapter of the server `node`.
+
+    Attributes:
+        name: Its name in messages and log files, such as "etcd1" for the node n1.
+        setup: Set only for a server.
+        depends_on: The nodes that must be up before its first start.
+    """
+
+    node: NodeId
+    name: str
+    command: tuple[bytes, ...]
+    setup: ServerSetup | None = None
+    depends_on: tuple[NodeId, ...] = ()
+    is_adapter: bool = False
+
+
+class Target(NamedTuple):
+    """The processes of a target, and how the lab treats them.
+
+    Attributes:
+        description: The command line or the path of the server file.
+        programs: The user's processes, by process name. The process name of a node is its ID.
+        router_entry_point: The "module:function" that runs the router.
+        crash_kind: How a node's exit during the run is reported.
+        startup_name: What errors call the time before a node is ready.
+        starting_error, finished_error: The responses to a command before and after the run.
+        servers: The servers, with their placeholders expanded.
+        server_infos: The same servers, as telemetry describes them.
+    """
+
+    description: str
+    programs: dict[str, Program]
+    router_entry_point: str
+    crash_kind: ProblemKind
+    startup_name: str
+    starting_error: str
+    finished_error: str
+    servers: tuple[Server, ...] = ()
+    server_infos: tuple[ServerInfo, ...] = ()
+
+
+def describe_target(options: UserNodeOptions, nodes: Sequence[NodeId], resources: LabResources) -> Target:
+    if options.servers is not None:
+        return _describe_server_file(options.servers, resources)
+    return Target(
+        description=shlex.join(argument.decode(errors="replace") for argument in options.command),
+        programs={node: Program(node, node, options.command) for node in nodes},
+        router_entry_point="cluster.external.router.process:run",
+        crash_kind=ProblemKind.VIOLATION,
+        startup_name="init",
+        starting_error="the nodes are not initialized yet: wait until all have acknowledged init",
+        finished_error="the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run",
+    )
+
+
+def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
+    free_ports = iter(resources.server_ports)
+    allocations = {
+        server.node: Allocation(
+            data_dir=str(Path(resources.nodes_dir, server.node)),
+            ports={name: next(free_ports) for name in server.ports},
+            proxy_ports={name: next(free_ports) for name in server.proxied},
+        )
+        for server in file.servers
+    }
+    servers = tuple(expand_servers(file, allocations, resources.run))
+    programs = {}
+    for server in servers:
+        node = server.node
+        setup = ServerSetup(server.env, server.files)
+        programs[node] = Program(node, server.name, _encode(server.command), setup, server.depends_on)
+        if server.client and server.client.command:
+            name = adapter_process_name(server.name)
+            programs[adapter_process_name(node)] = Program(node, name, _encode(server.client.command), is_adapter=True)
+    return Target(
+        description=file.path,
+        programs=programs,
+        router_entry_point="cluster.external.servers.process:run",
+        crash_kind=ProblemKind.CRASH,
+        startup_name="startup",
+        starting_error="the servers are still starting: wait until all are ready",
+        finished_error="the run has finished: use 'get' or your own client to inspect the servers",
+        servers=servers,
+        server_infos=tuple(_describe_server(server, allocations[server.node]) for server in servers),
+    )
+
+
+def _encode(command: Sequence[str]) -> tuple[bytes, ...]:
+    return tuple(map(os.fsencode, command))
+
+
+def _describe_server(server: Server, allocation: Allocation) -> ServerInfo:
+    client = ""
+    if server.client is not None:
+        client = f"{server.client.kind}://{server.client.address}" if server.client.address else server.client.kind
+    ports = (ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items())
+    return ServerInfo(
+        node=server.node,
+        name=server.name,
+        group=server.group,
+        ports=tuple(ports),
+        client=client,
+        command=shlex.join(server.command)[:LINE_CHARS_MAX],
+        has_role=server.role is not None,
+        client_address=server.address,
+    )
