@@ -19,7 +19,7 @@ from scenarios.spec.backends import (
     server_names,
     with_valid_server_counts,
 )
-from scenarios.spec.demo import demo_errors
+from scenarios.spec.demo import DemoSpec, demo_errors
 from scenarios.spec.drill import drill_errors
 from scenarios.spec.fault_validation import SpecNames, fault_errors
 from scenarios.spec.links import LinkSpec
@@ -76,9 +76,19 @@ def spec_errors(spec: IncidentSpec) -> Iterator[str]:
         yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
+        yield from _demo_reference_errors(spec, spec.demo)
     known = _collect_spec_names(spec)
     for i, fault in enumerate(spec.faults):
         yield from fault_errors(f"fault[{i}]", fault, known)
+
+
+def _demo_reference_errors(spec: IncidentSpec, demo: DemoSpec) -> Iterator[str]:
+    rules = (spec.verdict.violation_rule, *spec.view.rules)
+    if (rule := demo.headline_number.rule) and rule not in rules:
+        yield f"demo.counter.rule: {rule!r} is not named in [verdict] or [view.rules]{format_choices(rule, rules)}"
+    for i, caption in enumerate(demo.captions):
+        if caption.when and caption.when not in spec.assignments:
+            yield unknown_setting_error(f"demo.say[{i}].when", caption.when, spec.assignments)
 
 
 def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:

@@ -18,7 +18,7 @@ one number in large digits (the *headline number*) and a caption that explains w
     text = "w1 is paused, but its locks keep expiring."
 
 Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
-list the captions in chronological order.
+list the captions in chronological order. A caption that is true of only one run names a setting, in `when`.
 
 In a spec, write the key that the class docstring gives, as in "(key `correct`)", or else the attribute's name. Some
 fields have an older key in `name=`, such as "right" for `correct`. `scenarios.spec.aliases` keeps both keys valid.
@@ -58,23 +58,27 @@ _COUNTER_PREFIX = "counter "
 class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     """The `[demo.counter]` table: the number that the demo shows in large digits.
 
-    The number comes from the dashboard that the spec's `[view]` table defines: either from a column of its table, or
-    from one of the single values below the table (`[[view.counter]]`).
+    The number should answer the demo's question. It has exactly one source. A column or counter of the spec's `[view]`
+    table is updated during the run. A rule or metric comes from the oracle, so it is unknown until the run ends.
 
     Attributes:
         dashboard_column (key `column`): The title of the dashboard column from which the number is computed.
-        dashboard_counter (key `counter`): The title of the single value to show instead.
+        dashboard_counter (key `counter`): The title of a `[[view.counter]]`.
+        rule: The rule whose violations are counted.
+        metric: The name of one of the oracle's metrics.
         aggregate (key `show`): How the number is computed from the column. "bad" counts its red cells, "sum" adds up
-            its values, and "distinct" counts the different values.
-        is_seconds (key `seconds`): Whether the number is a duration in seconds. It is then shown divided by the demo's
-            `scale`.
+            its values, "max" takes the highest, and "distinct" counts the different values.
+        is_seconds (key `seconds`): Whether the number is a duration in seconds, or in milliseconds for a metric
+            named `…_ms`. It is then shown in seconds, divided by the run's time scale.
     """
 
     title: str
     dashboard_column: str = msgspec.field(default="", name="column")
     dashboard_counter: str = msgspec.field(default="", name="counter")
-    aggregate: Literal["bad", "sum", "distinct"] = msgspec.field(default="bad", name="show")
+    aggregate: Literal["bad", "sum", "max", "distinct"] = msgspec.field(default="bad", name="show")
     is_seconds: bool = msgspec.field(default=False, name="seconds")
+    rule: str = ""
+    metric: str = ""
 
 
 class Caption(SpecTable, frozen=True, kw_only=True):
@@ -89,10 +93,12 @@ class Caption(SpecTable, frozen=True, kw_only=True):
             - A comparison, such as `counter > 1`: The headline number passed this test.
             - `verdict:FAIL`, `verdict:PASS`: The run ended with this verdict.
         text: The caption. `{number}` stands for the headline number, and `{bad}` for the run's violation count.
+        when: A condition such as `lock=redis`. Only a run with this setting shows the caption.
     """
 
     trigger: str = msgspec.field(name="on")
     text: str = msgspec.field(name="says")
+    when: str = ""
 
 
 class DemoSpec(SpecTable, frozen=True, kw_only=True):
@@ -142,8 +148,10 @@ def headline_number_test(trigger: str) -> str:
 
 
 def _headline_number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
-    if bool(number.dashboard_column) == bool(number.dashboard_counter):
-        yield "demo.counter: set either the `column` key or the `counter` key, but not both"
+    if sum(map(bool, (number.dashboard_column, number.dashboard_counter, number.rule, number.metric))) != 1:
+        yield "demo.counter: set exactly one of the keys `column`, `counter`, `rule` and `metric`"
+        return
+    if number.rule or number.metric:
         return
     part = "column" if number.dashboard_column else "counter"
     title = number.dashboard_column or number.dashboard_counter

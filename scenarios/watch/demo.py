@@ -5,8 +5,9 @@ The headline number is the impact shown in large digits, such as the number of c
 is shown (see `scenarios.spec.demo`).
 
 Invariants:
-- The number and the caption depend on the run's records and verdict, never on whether the broken or the fixed variant
-  of the incident is running.
+- The number and the caption depend on the run's records, settings and verdict, never on whether the broken or the
+  fixed variant of the incident is running.
+- A caption's `{number}` is the headline number itself.
 - A caption stays long enough to be read, and later captions wait. When the run ends, the last triggered caption is
   shown at once.
 """
@@ -23,25 +24,48 @@ from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import RunView
 
 CAPTION_MIN_S = 3.0  # minimum display time of a caption
-_NUMBER = re.compile(r"\d+")
+UNKNOWN_NUMBER = "?"
+_NUMBER = re.compile(r"\d+(\.\d+)?")
 
 
-def headline_number(run: RunView, definition: HeadlineNumber) -> int | None:
-    """Return the headline number.
+def headline_number(run: RunView, definition: HeadlineNumber) -> float | None:
+    """Return the headline number, which is whole unless it is a duration or a metric.
 
-    Return None if the run lacks the counter or column that `definition` names, as a run of an older spec may.
+    Return None if the number is not known yet, or if the run lacks its source, as a run of an older spec may.
     """
-    found = _counter_total(run, definition) if definition.dashboard_counter else _column_total(run, definition)
-    scale = run.description.scale if run.description is not None and definition.is_seconds else 1.0
-    return None if found is None else int(found / scale)
+    if definition.rule or definition.metric:
+        found = _oracle_result(run, definition)
+    else:
+        found = _counter_total(run, definition) if definition.dashboard_counter else _column_total(run, definition)
+    if found is None or not definition.is_seconds:
+        return found
+    return found / (run.description.scale if run.description is not None else 1.0)
 
 
-def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
+def format_headline_number(run: RunView, definition: HeadlineNumber) -> str:
+    """Return the headline number as the large digits and the captions show it: "4 995", "8.7" or "?"."""
+    number = headline_number(run, definition)
+    is_inconclusive = run.is_over and (run.outcome is None or run.outcome.verdict not in ("FAIL", "PASS"))
+    return UNKNOWN_NUMBER if number is None or is_inconclusive else _format_with_digit_groups(number)
+
+
+def _oracle_result(run: RunView, definition: HeadlineNumber) -> float | None:
+    if run.outcome is None:
+        return None
+    if definition.rule:
+        return run.outcome.violations.by_rule.get(definition.rule, 0)
+    value = run.outcome.metrics.get(definition.metric)
+    return value / 1_000 if value is not None and definition.is_seconds and definition.metric.endswith("_ms") else value
+
+
+def _counter_total(run: RunView, definition: HeadlineNumber) -> float | None:
     titles = [counter.title for counter in run.view_spec.counter]
     if definition.dashboard_counter not in titles:
         return None
     found = _NUMBER.match(format_cell(run.counters[titles.index(definition.dashboard_counter)].rated_value))
-    return int(found[0]) if found is not None else 0  # a stage whose value is not a number
+    if found is None:
+        return 0  # a stage whose value is not a number
+    return float(found[0]) if definition.is_seconds else int(float(found[0]))
 
 
 def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
@@ -52,9 +76,9 @@ def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
     if definition.aggregate == "bad":
         return sum(rate_cell(run, name, index) is Rating.BAD for name in run.rows)
     values = [cells[index].value for cells in run.rows.values() if index in cells]
-    return (
-        len({format_value(value) for value in values}) if definition.aggregate == "distinct" else sum(map(int, values))
-    )
+    if definition.aggregate == "distinct":
+        return len({format_value(value) for value in values})
+    return max(map(int, values), default=0) if definition.aggregate == "max" else sum(map(int, values))
 
 
 def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
@@ -66,8 +90,9 @@ def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(violation_rule, 0) if run.outcome is not None else 0
-    number = headline_number(run, demo.headline_number) or 0
-    return caption.text.format(number=_format_with_digit_groups(number), bad=_format_with_digit_groups(bad))
+    return caption.text.format(
+        number=format_headline_number(run, demo.headline_number), bad=_format_with_digit_groups(bad)
+    )
 
 
 def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
@@ -75,7 +100,7 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
     number = headline_number(run, demo.headline_number) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
     for index, caption in enumerate(demo.captions):
-        at_ns = _trigger_time_ns(run, caption.trigger, number)
+        at_ns = _trigger_time_ns(run, caption, number)
         if at_ns is not None:
             previous_ns = due[-1][0] if due else run.workload_start_ns
             due.append((at_ns or previous_ns, index))
@@ -97,19 +122,23 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
 def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
     number = headline_number(run, demo.headline_number) or 0
-    return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.trigger, number) is not None)
+    return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption, number) is not None)
 
 
-def _format_with_digit_groups(number: int) -> str:
-    """Format a number as the incident specs do: 12 345."""
-    return f"{number:,}".replace(",", " ")
+def _format_with_digit_groups(number: float) -> str:
+    """Format a number as the incident specs do: 12 345, or 8.7."""
+    return (f"{number:,}" if isinstance(number, int) else f"{number:,.1f}").replace(",", " ")
 
 
-def _trigger_time_ns(run: RunView, trigger: str, headline_value: int) -> int | None:
-    """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not.
+def _trigger_time_ns(run: RunView, caption: Caption, headline_value: float) -> int | None:
+    """Return when a caption became due: 0 if at an unknown time, and None if it is not due.
 
     `headline_value` is the current headline number, which some triggers compare with a threshold.
     """
+    setting, _, value = caption.when.partition("=")
+    if caption.when and run.settings.get(setting) != value:  # a run of an older spec may lack the setting
+        return None
+    trigger = caption.trigger
     if test := headline_number_test(trigger):
         return 0 if run.workload_start_ns and evaluate_test(test, headline_value) else None
     kind, _, argument = trigger.partition(":")

@@ -88,7 +88,7 @@ def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(m
     before = incident_views.run_of("gossip-storm", lines, 10)
     reword_specs(monkeypatch)
     after = incident_views.run_of("gossip-storm", lines, 10)
-    assert headline_number(after, reworded_card("gossip-storm").demo.counter) == 12
+    assert headline_number(after, reworded_card("gossip-storm").demo.counter) == 12.5
     assert styles(after) == styles(before)
 
 

@@ -31,9 +31,12 @@ from tests.scenarios.spec.test_model import TEXT
         (
             'column = "charges"',
             'column = "charges"\nshow = "som"',
-            "demo.counter.show: expected one of bad, distinct, sum, not 'som'",
+            "demo.counter.show: expected one of bad, distinct, max, sum, not 'som'",
         ),
-        ('column = "charges"', "", "demo.counter: set either the `column` key or the `counter` key, but not both"),
+        ('column = "charges"', "", "demo.counter: set exactly one of the keys"),
+        ('column = "charges"', 'column = "charges"\nmetric = "charges"', "demo.counter: set exactly one of the keys"),
+        ('column = "charges"', 'rule = "duplicate"', "demo.counter.rule: 'duplicate' is not named in [verdict]"),
+        ('on = "fault:pause"', 'on = "fault:pause"\nwhen = "lock=etcd"', "demo.say[1].when: "),
         (
             'on = "fault:pause"',
             'on = "fault:paus"',

@@ -41,6 +41,7 @@ def test_no_caption_before_the_run_starts() -> None:
     [
         (HeadlineNumber(title="", dashboard_column="charges"), 2, 0),
         (HeadlineNumber(title="", dashboard_column="charges", aggregate="sum"), 5, 3),
+        (HeadlineNumber(title="", dashboard_column="charges", aggregate="max"), 2, 1),
         (HeadlineNumber(title="", dashboard_column="charges", aggregate="distinct"), 2, 1),
         (HeadlineNumber(title="", dashboard_counter="charged"), 5, 2),
         (HeadlineNumber(title="", dashboard_counter="gone since"), None, None),
@@ -54,7 +55,7 @@ def test_duration_is_shown_unscaled() -> None:
     assert BROKEN.description is not None
     since = replace(BROKEN.counters[1], value="80.2 s")
     counted = replace(BROKEN, description=replace(BROKEN.description, scale=4.0), counters=(BROKEN.counters[0], since))
-    assert headline_number(counted, HeadlineNumber(title="", dashboard_counter="charged", is_seconds=True)) == 20
+    assert headline_number(counted, HeadlineNumber(title="", dashboard_counter="charged", is_seconds=True)) == 20.05
 
 
 def test_caption_numbers_have_thousands_separators() -> None:

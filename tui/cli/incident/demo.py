@@ -233,8 +233,9 @@ def _require_recorded_pairs(slugs: Iterable[str], runs_dir: Path) -> None:
     """Raise an error unless every incident has recorded runs of its broken and its fixed variant."""
     from scenarios.catalog import command_argument
     from scenarios.verdict.verdicts import last_good_pair
+    from tui.modes.demo.recordings import find_shipped_pair
 
-    if missing := [slug for slug in slugs if last_good_pair(runs_dir, slug) is None]:
+    if missing := [slug for slug in slugs if not (find_shipped_pair(slug) or last_good_pair(runs_dir, slug))]:
         only = ",".join(map(command_argument, missing))
         raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
 

@@ -23,6 +23,7 @@ from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.expectations import compare_pair
 from scenarios.verdict.verdicts import last_good_pair
 from tui.modes.demo.panes.impact import recording_label
+from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
@@ -151,7 +152,7 @@ def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
 
 def describe_fallback(runs_dir: Path, slug: str) -> str:
     """Say which recorded runs the demo will replay if the live runs go wrong, or that there are none."""
-    recorded_pair = last_good_pair(runs_dir, slug)
+    recorded_pair = last_good_pair(runs_dir, slug) or find_shipped_pair(slug)
     if recorded_pair is None:
         return "there is no recording to fall back on: rehearse again, or skip this incident"
     return f"if the incident fails again, the demo replays the runs {recording_label(str(recorded_pair[0]))}"

@@ -18,10 +18,12 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
+from tui.modes.demo.recordings import open_run_dir
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 
 if TYPE_CHECKING:
+    from scenarios.spec.model import IncidentSpec
     from scenarios.watch.playback import Playback
 
 FRAME_INTERVAL_S = 0.05
@@ -84,13 +86,11 @@ class PairPlayback:
     ) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load_incident
-        from scenarios.watch.description import load_updates
-        from scenarios.watch.playback import Playback
         from scenarios.watch.reducer import apply_updates
 
         spec = load_incident(slug).spec
         playbacks = {
-            variant: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
+            variant: await asyncio.to_thread(_load_run, spec, run_dir)
             for variant, run_dir in zip(VARIANTS, run_dirs, strict=True)
         }
         runs = {
@@ -140,3 +140,11 @@ class PairPlayback:
                 )
             )
             await asyncio.sleep(FRAME_INTERVAL_S)
+
+
+def _load_run(spec: IncidentSpec, path: Path) -> Playback:
+    from scenarios.watch.description import load_updates
+    from scenarios.watch.playback import Playback
+
+    with open_run_dir(path) as run_dir:
+        return Playback(load_updates(spec, run_dir))

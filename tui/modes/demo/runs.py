@@ -2,7 +2,8 @@
 
 The presenter goes through each incident in *steps*. One step shows the broken run, and a later one the fixed run.
 
-A *recording* is the newest stored pair of runs in which the broken run failed and the fixed run passed.
+A *recording* is the newest stored pair of runs in which the broken run failed and the fixed run passed. Without
+such a pair, it is the one that ships with faultline, if any.
 
 A *switch* replaces the displayed pair of runs. Switches run in the background, and a newer one supersedes an older one.
 """
@@ -17,6 +18,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
+from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
@@ -71,7 +73,7 @@ class RunSwitcher:
         switch_id = self._begin_switch_to_recording()
 
         async def switch() -> None:
-            await self._replay_unless_superseded(await self._runs.find_stored_pair(self._state.slug), switch_id)
+            await self._replay_unless_superseded(await self._find_recording(self._state.slug), switch_id)
 
         self._dashboard.run_in_background(switch(), "recorded")
 
@@ -83,13 +85,21 @@ class RunSwitcher:
 
         async def switch() -> None:
             try:
-                run_dirs = await self._runs.find_stored_pair(self._state.slug)
+                run_dirs = await self._find_recording(self._state.slug)
             except UsageError:
                 return  # no recording; the narrator already reports the result and how to retry
             self._dashboard.show_toast(f"{reason}; showing a recording instead")
             await self._replay_unless_superseded(run_dirs, self._begin_switch_to_recording())
 
         self._dashboard.run_in_background(switch(), "recorded")
+
+    async def _find_recording(self, slug: str) -> tuple[Path, Path]:
+        try:
+            return await self._runs.find_stored_pair(slug)
+        except UsageError:
+            if (shipped := find_shipped_pair(slug)) is None:
+                raise
+            return shipped
 
     def _begin_switch_to_recording(self) -> int:
         """Supersede earlier switches, and return the ID of the new one."""
@@ -106,7 +116,7 @@ class RunSwitcher:
             self._runs.select(slug)
             if self._state.recorded_only:
                 self._clear_stopped_runs()
-                await self._play_from_current_step(await self._runs.find_stored_pair(slug))
+                await self._play_from_current_step(await self._find_recording(slug))
                 return
             for variant in self._state.reached_variants:
                 self._runs.start_workload(variant)  # its step was reached before the run existed

@@ -9,7 +9,7 @@ from typing import ClassVar
 
 import pytest
 
-from scenarios.catalog import load_incident
+from scenarios.catalog import load_incident, resolve_incident
 from scenarios.records import RunParams
 from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.watch.description import describe_run
@@ -115,8 +115,12 @@ def test_rehearsal_reports_readiness_and_fallbacks(
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("stale-lock-holder          broken VACUOUS, fixed VACUOUS")
     assert lines[0].endswith("NOT READY")
-    assert "no recording" in lines[1]
+    assert "the demo replays the runs recorded" in lines[1]
     assert lines[-1] == "to skip the failed incidents: faultline demo --only election-storm"
+
+    monkeypatch.setattr("tui.modes.demo.recordings.FOLDER", tmp_path)
+    assert run(command) == VIOLATION
+    assert "no recording" in capsys.readouterr().out
 
     kept = tmp_path / "20261222-091203.123-stale-lock-holder-broken"
     monkeypatch.setattr("tui.cli.incident.rehearsal.last_good_pair", lambda _runs, _slug: (kept, kept))
@@ -139,9 +143,9 @@ def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
 def test_recorded_demo_requires_saved_pairs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
+    assert run(["demo", "--recorded", "--only", "2,3", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
-    assert "no recorded runs of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
+    assert f"no recorded runs of {resolve_incident('3')}: run faultline demo --rehearse --only" in said
     monkeypatch.setattr("scenarios.verdict.verdicts.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
     # With the pairs present, only the terminal is missing.
-    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT
+    assert run(["demo", "--recorded", "--only", "2,3", "--runs", str(tmp_path)]) == ENVIRONMENT

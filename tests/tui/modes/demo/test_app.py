@@ -100,6 +100,6 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         await pilot.press("n")
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
-        assert "the broken run had 10 violations" in text_of(app, "narrator")
+        assert "the broken run failed and the fixed run passed" in text_of(app, "narrator")
         assert not app.errors
     await app.context.controller_for_class(IncidentsMode).runs.close()

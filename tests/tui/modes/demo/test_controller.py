@@ -7,6 +7,7 @@ from collections.abc import Coroutine
 from pathlib import Path
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
@@ -17,6 +18,7 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text
 from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.panes.steps import render_presenter_status
+from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.watchdog import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.incidents.mode import IncidentsMode
@@ -25,6 +27,11 @@ from tui.shell.keyboard import Keyboard
 from tui.shell.store import Store
 
 STOPS = ("stale-lock-holder", "election-storm")
+
+
+@pytest.fixture
+def no_shipped_recordings(monkeypatch, tmp_path):
+    monkeypatch.setattr("tui.modes.demo.recordings.FOLDER", tmp_path)
 
 
 class FakePlayback:
@@ -209,6 +216,7 @@ async def test_only_the_latest_requested_incident_is_set_up() -> None:
     stage.close()
 
 
+@pytest.mark.usefixtures("no_shipped_recordings")
 async def test_recording_replaces_live_runs_only_if_it_exists() -> None:
     stage = await entered()
     await stage.press("n", "V")
@@ -293,6 +301,21 @@ async def test_inconclusive_run_falls_back_to_a_recording_at_its_step() -> None:
     stage.close()
 
 
+async def test_shipped_recording_is_shown_without_a_rehearsal() -> None:
+    shipped = f"show {' '.join(map(str, find_shipped_pair(STOPS[0])))}"
+    by_key = await entered()
+    await by_key.press("n", "V")
+    automatic = await entered()
+    automatic.store.set_mode_view(_came_to("VACUOUS"))
+    await automatic.press("n")
+    automatic.keys.replace_failing_run()
+    for stage in (by_key, automatic):
+        await stage.settled()
+        assert stage.asked[-1] == shipped
+        stage.close()
+
+
+@pytest.mark.usefixtures("no_shipped_recordings")
 async def test_run_is_kept_if_its_verdict_is_expected_or_no_recording_exists() -> None:
     for verdict, kept_runs in (("FAIL", (Path("a"), Path("b"))), ("ERROR", ())):
         stage = await entered()

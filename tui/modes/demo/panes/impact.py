@@ -20,7 +20,7 @@ import msgspec
 
 from scenarios.spec.demo import HeadlineNumber
 from scenarios.watch.cells import format_cell
-from scenarios.watch.demo import headline_number
+from scenarios.watch.demo import UNKNOWN_NUMBER, format_headline_number
 from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.numerals import render_digits
@@ -45,7 +45,7 @@ IMPACT_HEIGHT = 7  # heading, five lines of digits, caption
 class Impact(msgspec.Struct, frozen=True):
     """An impact number with its caption and style."""
 
-    number: int
+    number: int | str
     caption: str
     style: str
 
@@ -53,15 +53,22 @@ class Impact(msgspec.Struct, frozen=True):
 def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
     """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is [demo.counter], if any."""
     if demo_counter is not None:
-        number = headline_number(run, demo_counter) if run.workload_start_ns else None
-        style = VERDICT_STYLES[run.outcome.verdict] if run.outcome is not None else "text"
-        return None if number is None else Impact(number, demo_counter.title, style)
+        return _impact_from_spec(run, demo_counter) if run.workload_start_ns else None
     if run.outcome is not None:
         violations = run.outcome.violations.count
         return Impact(
             violations, f"violation{'' if violations == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict]
         )
     return _impact_from_counters(run) or _impact_from_rows(run) if run.workload_start_ns else None
+
+
+def _impact_from_spec(run: RunView, definition: HeadlineNumber) -> Impact:
+    number = format_headline_number(run, definition)
+    if run.outcome is None:
+        return Impact(number, definition.title, "dim" if number == UNKNOWN_NUMBER else "text")
+    if definition.metric and run.outcome.metrics and definition.metric not in run.outcome.metrics:
+        return Impact(number, f"no metric named {definition.metric}", "warn")
+    return Impact(number, definition.title, VERDICT_STYLES[run.outcome.verdict])
 
 
 def _impact_from_counters(run: RunView) -> Impact | None:

@@ -22,7 +22,7 @@ from tui.state import Span
 from tui.widgets.drawing.spans import count, duration, width_of
 
 LABEL_WIDTH = 14
-FAULT_LANES_MAX = 2
+FAULT_LANES_MAX = 3
 PROCESS_LANES_MAX = 8  # five nodes and their three clients
 Lines = list[list[Span]]
 
@@ -39,9 +39,14 @@ def render_timelines(runs: Sequence[RunView], widths: Sequence[int], height: int
 def _render_run(run: RunView, width: int, height: int, axis_duration_ns: int) -> Lines:
     axis = TimeAxis(run, width - LABEL_WIDTH, axis_duration_ns)
     faults_by_label: dict[str, list[ObservedFault]] = {}
-    for fault in merge_typed_words(run.faults):
+    # Use the spec's order, so that faults that start together have the same lanes in both runs.
+    for fault in sorted(merge_typed_words(run.faults), key=lambda fault: fault.step):
         faults_by_label.setdefault(format_as_command(run, fault), []).append(fault)
-    lines = [_render_fault_lane(label, faults, axis) for label, faults in [*faults_by_label.items()][-FAULT_LANES_MAX:]]
+    scale = run.description.scale if run.description is not None else 1.0
+    lines = [
+        _render_fault_lane(label, faults, axis, scale)
+        for label, faults in [*faults_by_label.items()][-FAULT_LANES_MAX:]
+    ]
     dumpers = (
         {member.name for member in run.description.processes if member.app.endswith("dump")}
         if run.description is not None
@@ -82,8 +87,11 @@ def _render_label(text: str, style: str) -> list[Span]:
     return [((text if len(text) <= max_width else f"{text[: max_width - 1]}…").ljust(LABEL_WIDTH), style)]
 
 
-def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAxis) -> list[Span]:
-    """Render faults with the same label on one line, followed by the longest duration if it fits."""
+def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAxis, scale: float) -> list[Span]:
+    """Render faults with the same label on one line, followed by the longest duration if it fits.
+
+    The duration is divided by the run's time `scale`, to agree with the question and the large number.
+    """
     kind = faults[0].fault_type
     spans = _render_label(label if len(label) < LABEL_WIDTH else short_fault_name(kind), "warn")
     cells = [" "] * axis.cell_count
@@ -95,7 +103,7 @@ def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAx
     longest_ns = (
         max(fault.ended_ns - fault.started_ns for fault in faults) if all(fault.ended_ns for fault in faults) else 0
     )
-    duration_text = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
+    duration_text = f" {duration(round(longest_ns / scale) // 1_000)}" if longest_ns > 0 else ""
     return (
         [*spans, (duration_text, "dim")]
         if duration_text and width_of(spans) + len(duration_text) <= LABEL_WIDTH + axis.cell_count

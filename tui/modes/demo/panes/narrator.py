@@ -17,7 +17,8 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
-RETRY_HINT = "Press A to run it again, or V to show the recording."
+# V is not offered: if the incident has a recording, the demo switches to it without being asked.
+RETRY_HINT = "Press A to run it again."
 _LINES_MAX = 2
 _SENTENCE_END = re.compile(r"(?<=\.) ")
 
@@ -99,8 +100,8 @@ def _compare_results(view: IncidentView) -> Sentence:
         "PASS",
     ]:
         same = "faults" if view.runs[BROKEN].faults else "load"
-        violations = count(view.comparable_outcomes[0].violations.count, "violation")
-        return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
+        # No violation count is given, because it can differ from the large number above.
+        return f"Under the same {same}, the broken run failed and the fixed run passed.", "good"
     for variant in VARIANTS:
         run = view.runs.get(variant)
         if run is None or not run.is_over:

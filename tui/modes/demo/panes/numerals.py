@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 DIGIT_HEIGHT = 5
-# Three pixels wide. A pixel is two terminal cells, which makes it roughly square.
+# A pixel is two terminal cells, which makes it roughly square.
 _DIGIT_PIXELS = {
     "0": ("###", "# #", "# #", "# #", "###"),
     "1": (" # ", "## ", " # ", " # ", "###"),
@@ -15,12 +15,15 @@ _DIGIT_PIXELS = {
     "7": ("###", "  #", "  #", "  #", "  #"),
     "8": ("###", "# #", "###", "# #", "###"),
     "9": ("###", "# #", "###", "  #", "###"),
+    "?": ("###", "  #", " ##", "   ", " # "),
+    ".": (" ", " ", " ", " ", "#"),
+    "-": ("   ", "   ", "###", "   ", "   "),
 }
 
 
-def render_digits(number: int) -> list[str]:
-    """Render a number as `DIGIT_HEIGHT` lines of equal length."""
-    shapes = [_DIGIT_PIXELS[digit] for digit in str(number)]
+def render_digits(number: int | str) -> list[str]:
+    """Render a number, or "?", as `DIGIT_HEIGHT` lines of equal length."""
+    shapes = [_DIGIT_PIXELS[digit] for digit in str(number).replace(" ", "")]
     return [
         "  ".join("".join("██" if pixel == "#" else "  " for pixel in shape[line]) for shape in shapes)
         for line in range(DIGIT_HEIGHT)

@@ -30,6 +30,7 @@ MARGIN_WIDTH = 3  # cells
 SMALL_PANE_HEIGHT = 18  # the pane's height in a 24-row terminal
 NO_BREAK_SPACE = "\u00a0"  # keeps a setting and its values on one line
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
+RING_WIDTH_MIN = 70  # in a narrower ring, the servers' status texts run into the outline
 Lines = list[Row]
 
 
@@ -236,7 +237,9 @@ def _draw_runs(
     }
     runs = list(started.values())
     diagrams = [
-        render_diagram(run, runs, ui.with_mode_fields(IncidentState, process=""), width, height) for run in runs
+        render_diagram(run, runs, ui.with_mode_fields(IncidentState, process=""), width, height)
+        for run in runs
+        if not run.view_spec.ring or width >= RING_WIDTH_MIN
     ]
     # A row may use the spare cell to the right of its column.
     shown = [drawn for drawn in diagrams if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
