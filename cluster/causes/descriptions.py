@@ -21,6 +21,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
+from cluster.text.phrases import format_count
 
 _EVENTS_DESCRIBED_MAX: Final = 2  # the most protocol events that the description of one turn includes
 
@@ -70,7 +71,7 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
     events = [claim for claim in protocols.describe_events(turn) if not subjects or claim.subject_node in subjects]
     more = len(events) - _EVENTS_DESCRIBED_MAX
     parts = [rendering.render(claim) for claim in (handled, *events[:_EVENTS_DESCRIBED_MAX])]
-    return "; ".join([*parts, rendering.format_count(more, "more event")] if more > 0 else parts)
+    return "; ".join([*parts, format_count(more, "more event")] if more > 0 else parts)
 
 
 def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:

@@ -8,7 +8,6 @@ that other nodes can notice.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 from functools import singledispatch
 from typing import Final
 
@@ -19,6 +18,7 @@ from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.types import MS, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.turns import GapCause
+from cluster.text.phrases import format_count, join_words
 
 _WORD_START: Final = re.compile(r"(?=[A-Z])")
 _LOSS_CAUSE_TEXTS: Final = {
@@ -87,16 +87,6 @@ def format_operation(operation: claims.Operation) -> str:
     return " ".join([part for part in (name, operation.key, operation.value) if part is not None])
 
 
-def format_count(number: int, noun: str) -> str:
-    """Format a count with its noun, such as `1 message` or `3 messages`."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
-
-
-def join_with_and(parts: Sequence[str]) -> str:
-    """Join `parts` as an English list, such as `a, b and c`."""
-    return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
-
-
 def _format_route(message: MessageSummary) -> str:
     return f"{message.kind} m{message.id} from {message.sender} to {message.receiver}"
 
@@ -132,7 +122,7 @@ def format_input(input: claims.Input, node: NodeId) -> str:
         case claims.OperatorInput():
             return f"{node} receives the command '{input.verb} {input.argument}'"
         case claims.PeersInput():
-            return f"{node} discovers {join_with_and(input.nodes) or 'no new nodes'}"
+            return f"{node} discovers {join_words(input.nodes) or 'no new nodes'}"
         case claims.ClientInput():
             first = (
                 "" if input.first is None else f" ({format_operation(input.first)}{', …' if input.count > 1 else ''})"
@@ -143,7 +133,7 @@ def format_input(input: claims.Input, node: NodeId) -> str:
 
 def describe_effect_list(effects: claims.Effects | None) -> str:
     """Return the effects as one verb phrase, such as `follows n2 and commits up to 9`, or "" if there are none."""
-    return join_with_and(list_effect_phrases(effects))
+    return join_words(list_effect_phrases(effects))
 
 
 @render.register
@@ -153,8 +143,8 @@ def _render_handled(claim: claims.InputHandled) -> str:
         phrases.insert(0, "rejects it")
     event = format_input(claim.input, claim.node)
     if phrases and isinstance(claim.input, claims.TimerInput):
-        return f"{event}; {claim.node} {join_with_and(phrases)}"
-    return join_with_and([event, *phrases]) + format_effect_reasons(claim.effects)
+        return f"{event}; {claim.node} {join_words(phrases)}"
+    return join_words([event, *phrases]) + format_effect_reasons(claim.effects)
 
 
 @render.register

@@ -31,6 +31,7 @@ from cluster.commands.quantities import ambiguous_readings, is_unit, parse_durat
 from cluster.commands.words import ParseError, incomplete_command, split
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.text.phrases import format_count
 
 SCRIPT_LINES_MAX = 10_000
 LINE_TIME_MAX_US: Micros = 86_400 * SECOND
@@ -119,7 +120,7 @@ def reject_bad_lines(errors: list[str]) -> None:
     """If there are errors, raise a `UsageError` that lists up to `_ERRORS_SHOWN_MAX` of them, one per line."""
     if errors:
         hidden = len(errors) - _ERRORS_SHOWN_MAX
-        more = [f"… and {hidden} more invalid {'line' if hidden == 1 else 'lines'}"] if hidden > 0 else []
+        more = [f"… and {format_count(hidden, 'more invalid line')}"] if hidden > 0 else []
         raise UsageError("\n".join(errors[:_ERRORS_SHOWN_MAX] + more))
 
 

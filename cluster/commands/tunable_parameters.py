@@ -20,6 +20,7 @@ from cluster.commands.settings import DETECTOR_NAMES
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND
+from cluster.text.phrases import join_words
 
 ParameterValue = str | int | float
 
@@ -78,7 +79,7 @@ class TunableParameter(msgspec.Struct, frozen=True, kw_only=True):
     def valid_values(self) -> str:
         """The valid values, for errors and help: "a number from 0.1 to 1000"."""
         if self.kind == "choice":
-            return f"{', '.join(self.examples[:-1])} or {self.examples[-1]}"
+            return join_words(self.examples, "or")
         noun = {"number": "a number", "integer": "a whole number", "duration": "a duration"}[self.kind]
         return f"{noun} from {self.format(self.minimum)} to {self.format(self.maximum)}"
 

@@ -20,6 +20,7 @@ from cluster.sim.world import World
 from cluster.telemetry.events import AckedWritesVerified
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import format_count
 
 CHECK_NAME = "acked"  # the name under which a loss is reported; a live lab uses the same name
 # The final scan requests the slots of at least this many clients. Do not change it: a saved run is verified by a hash
@@ -88,8 +89,7 @@ class Auditor(Client):
         self.violation = Violation(
             CHECK_NAME,
             world.now,
-            f"{count.lost_slots} acknowledged {'write' if count.lost_slots == 1 else 'writes'} lost: "
-            f"{count.examples[0]}",
+            f"{format_count(count.lost_slots, 'acknowledged write')} lost: {count.examples[0]}",
             witness=count.examples,
             key=key,
             detail=ViolationDetail(key=key, values=values, lost=count.lost_slots),

@@ -17,11 +17,12 @@ from typing import Final
 import msgspec
 
 from cluster.causes.descriptions import describe_turn, format_seconds
-from cluster.causes.rendering import format_count, format_violation, render
+from cluster.causes.rendering import format_violation, render
 from cluster.causes.step_claims import claims_at_step
 from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import TraceRecord, Turn
+from cluster.text.phrases import format_count
 
 _LINES_PER_STEP_MAX: Final = 4  # for each branch, in the description of the first differing step
 

@@ -22,6 +22,7 @@ from cluster.telemetry.events import AckedWritesVerified, Event
 from cluster.telemetry.history_line import RESET_OPERATION, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import format_count
 
 # History lines arrive out of order, because the clients' sockets are read in any order. Each line therefore waits this
 # long in a queue that is sorted by timestamp, so that no effect is checked before its cause.
@@ -93,7 +94,7 @@ class BuiltInCheckers(Checkers):
         examples = tuple(example for count in counts for example in count.examples)[:5]
         if lost:
             self._has_lost_writes = True
-            evidence = f"{lost} acknowledged {'write' if lost == 1 else 'writes'} lost: {', '.join(examples)}"
+            evidence = f"{format_count(lost, 'acknowledged write')} lost: {', '.join(examples)}"
             self._set_status("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
         elif not complete:
             if not self._has_lost_writes:

@@ -25,6 +25,7 @@ from cluster.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
 from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
+from cluster.text.phrases import format_count
 
 VERSION = 1
 _MEMBERSHIP_FILE_NAME = "group.json"
@@ -64,7 +65,7 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
         voters = f" (initial voters: {initial_voters})" if initial_voters else ""
         options = f"-n {count}" + (f" --voters {initial_voters}" if initial_voters else "")
         raise UsageError(
-            f"{directory} contains data for a lab with {count} node{'s' * (count > 1)}{voters}: "
+            f"{directory} contains data for a lab with {format_count(count, 'node')}{voters}: "
             f"use {options}, or omit -n and --voters"
         )
     return msgspec.structs.replace(

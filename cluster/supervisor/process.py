@@ -53,6 +53,7 @@ from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.servers import count_ports
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
+from cluster.text.phrases import format_count
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -111,7 +112,7 @@ def _check_resource_limits(spec: LabSpec) -> None:
         files = 24 + 6 * spec.nodes
         threads = spec.nodes + 1
     others = 6  # the UI process, this process and the zygote
-    check_limits(f"a lab of {spec.nodes} node{'s' * (spec.nodes > 1)}", files=files, processes=threads + others)
+    check_limits(f"a lab of {format_count(spec.nodes, 'node')}", files=files, processes=threads + others)
 
 
 def with_seed(spec: LabSpec) -> LabSpec:

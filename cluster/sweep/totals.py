@@ -19,6 +19,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.skips import RunWarning, Skips
+from cluster.text.phrases import format_count
 
 # The field of `RunCounters` that counts each kind of random fault. No field counts only membership changes.
 _FAULT_COUNTERS = {
@@ -75,7 +76,7 @@ class SweepTotals(msgspec.Struct):
         unknown = ""
         if self.unchecked_seeds:
             count = self.unchecked_seeds
-            unknown = f"the client history of {count} seed{'s' * (count != 1)} could not be fully checked"
+            unknown = f"the client history of {format_count(count, 'seed')} could not be fully checked"
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
         return derive_verdict(self.script_results, violated=self.violating_seeds > 0, inconclusive_reason=unknown)

@@ -60,6 +60,7 @@ from cluster.telemetry.view import (
     TuningPeriod,
 )
 from cluster.telemetry.violation_text import describe_check
+from cluster.text.phrases import format_count
 
 PAST_FAULTS_MAX = 100
 
@@ -193,7 +194,7 @@ def _on_node_ready(view: ClusterView, event: events.NodeReady) -> ClusterView:
     if view.has_user_nodes:
         text = "readiness check passed" if view.servers else "acknowledged init"
         return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
-    entries = "1 entry" if event.last_index == 1 else f"{event.last_index} entries"
+    entries = format_count(event.last_index, "entry", "entries")
     recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
     return _add_log_line(
         view, event.at_us, event.node, "READY", f"pid {event.pid}, {recovered}", pid=event.pid, public_text=recovered
@@ -291,7 +292,9 @@ def _has_hung_disk(view: ClusterView, node: NodeId) -> bool:
 
 def _on_log_truncated(view: ClusterView, event: events.LogTruncated) -> ClusterView:
     count = event.to_index - event.from_index + 1
-    text = f"{count} uncommitted {'entry' if count == 1 else 'entries'} from index {event.from_index} overwritten"
+    text = (
+        f"{format_count(count, 'uncommitted entry', 'uncommitted entries')} from index {event.from_index} overwritten"
+    )
     return _add_log_line(view, event.at_us, event.node, "TRUNC", f"{text} in term {event.term}")
 
 

@@ -18,6 +18,7 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, NodeView
+from cluster.text.phrases import format_count
 
 # The values of `QuorumStatus.status`.
 QUORUM = "QUORUM"  # a majority of all voters reaches the leader, has working disks, and is not stalled
@@ -72,7 +73,7 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
             NO_WRITES,
             len(writable),
             leader.node,
-            f"{stuck} disk{'s' if stuck > 1 else ''} {_describe_disk_failure(view, reachable)}",
+            f"{format_count(stuck, 'disk')} {_describe_disk_failure(view, reachable)}",
         )
     since_us = view.commit_progress.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time

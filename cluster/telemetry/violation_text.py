@@ -7,6 +7,7 @@ from typing import Final
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.histories import client_of_process
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import format_count
 
 _OPERATIONS: Final = {"read": "read {} from {}", "write": "wrote {} to {}", "cas": "swapped {} in {}"}
 
@@ -27,7 +28,7 @@ def _describe_lost_writes(detail: ViolationDetail) -> str:
     client = writer.rpartition("/")[2].partition(".")[0]
     found = "no value" if present is None else present
     example = f"{client} wrote {acknowledged} to key {slot}, but a later read returned {found}"
-    return f"{detail.lost} acknowledged {'write' if detail.lost == 1 else 'writes'} lost. Example: {example}."
+    return f"{format_count(detail.lost, 'acknowledged write')} lost. Example: {example}."
 
 
 def _describe_operation(detail: ViolationDetail) -> str:

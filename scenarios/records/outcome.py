@@ -29,10 +29,6 @@ def format_incident_number(number: int) -> str:
     return f"{number:02}" if number else "--"
 
 
-def format_violation_count(count: int) -> str:
-    return f"{count} violation{'s' * (count != 1)}"
-
-
 def fault_name(fault_type: str) -> str:
     """Return the display name of a stored fault type, such as "partition" for "cut"."""
     return FAULT_NAMES.get(fault_type, fault_type)

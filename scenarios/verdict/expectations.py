@@ -15,10 +15,11 @@ from typing import Any
 
 import msgspec
 
+from cluster.text.phrases import format_count
 from scenarios.faults.log import comparable_log
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
-from scenarios.records.outcome import Outcome, format_violation_count
+from scenarios.records.outcome import Outcome
 from scenarios.spec.model import IncidentSpec
 
 
@@ -67,7 +68,8 @@ def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> PairRes
         reason = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
         expected = spec.verdict.min_violations
-        reason = f"the broken run had {format_violation_count(broken.violations.count)}; expected at least {expected}"
+        found = format_count(broken.violations.count, "violation")
+        reason = f"the broken run had {found}; expected at least {expected}"
     return PairResult(broken.slug, broken.seed, as_expected, same, broken, fixed, reason)
 
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from cluster.core.errors import UsageError
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from scenarios import catalog
-from scenarios.records.outcome import Outcome, format_violation_count, variant_name
+from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.view import View, rule_display_name
 from scenarios.verdict.expectations import CaseResult, PairResult
 
@@ -28,7 +29,7 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
 def format_run(outcome: Outcome) -> str:
     """Format one run for the command line: its verdict, settings, violations, required conditions and metrics."""
     variant = variant_name(outcome.variant)
-    violations = format_violation_count(outcome.violations.count)
+    violations = format_count(outcome.violations.count, "violation")
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
     lines += [f"  {_format_settings(outcome.settings)}   seed {outcome.seed}"]
     lines += [f"  manual actions: {', '.join(outcome.format_manual_actions())}"] if outcome.manual_action_log else []
@@ -66,9 +67,9 @@ def format_cases(cases: Iterable[CaseResult]) -> str:
     lines = []
     for case in cases:
         expected = case.expect + (
-            f" with at least {format_violation_count(case.min_violations)}" if case.min_violations else ""
+            f" with at least {format_count(case.min_violations, 'violation')}" if case.min_violations else ""
         )
-        actual = f"{case.outcome.verdict}, {format_violation_count(case.outcome.violations.count)}"
+        actual = f"{case.outcome.verdict}, {format_count(case.outcome.violations.count, 'violation')}"
         lines.append(f"{_CHECK_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
         lines.append(f"    {case.reason}")
     return "\n".join(lines)

@@ -11,6 +11,7 @@ from typing import Any
 from cluster.commands import display_command
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.skips import RunWarning
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 
@@ -42,7 +43,7 @@ def verdict_row(exit_code: int, reason: str = "", warning_count: int = 0, label:
     """Return the last row of a report, such as `PASS (2 warnings)`. `label` replaces the name of the exit code."""
     text = label or _VERDICTS.get(exit_code, "ERROR")
     if warning_count and exit_code == GOOD:
-        text += f" ({warning_count} warning{'s' * (warning_count != 1)})"
+        text += f" ({format_count(warning_count, 'warning')})"
     return "verdict", f"{text}: {reason}" if reason else text
 
 

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 
 from cluster.causes.detector import claims
 from cluster.causes.gossip.rendering import format_duration, format_nodes, format_source
-from cluster.causes.rendering import format_count, render
+from cluster.causes.rendering import render
 from cluster.core.detect.phi import PHI_TENTHS_MAX
+from cluster.text.phrases import format_count
 
 
 def _format_phi(phi: float | None) -> str:

@@ -13,9 +13,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.causes.gossip import claims
-from cluster.causes.rendering import describe_losses, format_count, join_with_and, render
+from cluster.causes.rendering import describe_losses, render
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.text.escaping import escape_controls
+from cluster.text.phrases import format_count, join_words
 
 _NODES_NAMED_MAX: Final = 8
 
@@ -28,9 +29,9 @@ def format_duration(duration_us: Micros) -> str:
 def format_nodes(nodes: Sequence[NodeId]) -> str:
     """Format a list of nodes, such as `n1, n2 and n3`. For a long list, name the first few and count the rest."""
     if len(nodes) <= _NODES_NAMED_MAX:
-        return join_with_and(nodes)
+        return join_words(nodes)
     named = nodes[: _NODES_NAMED_MAX - 2]
-    return join_with_and([*named, f"{len(nodes) - len(named)} other nodes"])
+    return join_words([*named, f"{len(nodes) - len(named)} other nodes"])
 
 
 def format_source(sender: NodeId, message_id: int) -> str:

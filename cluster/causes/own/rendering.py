@@ -34,12 +34,10 @@ from cluster.causes.own.claims import (
 )
 from cluster.causes.rendering import (
     describe_effect_list,
-    format_count,
     format_input,
     format_loss_cause,
     format_message_details,
     format_pending_state,
-    join_with_and,
     list_effect_phrases,
     render,
 )
@@ -48,6 +46,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.traffic import Alteration
 from cluster.telemetry.turns import Turn
+from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 
 
@@ -186,7 +185,7 @@ def _render_message_missing(claim: MessageMissing) -> str:
 def _render_node_received(claim: NodeReceived) -> str:
     if not claim.senders:
         return _format_detail("meanwhile", f"{claim.node} received nothing from other nodes")
-    counts = join_with_and([f"{format_count(count, 'message')} from {sender}" for sender, count in claim.senders])
+    counts = join_words([f"{format_count(count, 'message')} from {sender}" for sender, count in claim.senders])
     return _format_detail("meanwhile", f"{claim.node} received {counts} (last: m{claim.last_message_id})")
 
 

@@ -13,7 +13,6 @@ from cluster.causes.rendering import (
     GAP_PERIOD_TEXTS,
     describe_losses,
     describe_reception,
-    format_count,
     format_effect_reasons,
     format_input,
     format_loss_cause,
@@ -24,6 +23,7 @@ from cluster.causes.rendering import (
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId
+from cluster.text.phrases import format_count
 
 _VOTER_ROLES: Final = ("follower", "precandidate", "candidate", "leader")
 _REMOVAL_TEXTS: Final = {

@@ -15,6 +15,7 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus, Observat
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.events import TelemetryLost, TermRun
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import format_count
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -52,7 +53,7 @@ class Monitor:
         """Mark the status unknown if the monitor depends on the lost events."""
         if self.needs_every_event and self._state == OK:
             self._state = UNKNOWN
-            events = "1 event" if lost.count == 1 else f"{lost.count} events"
+            events = format_count(lost.count, "event")
             self._evidence = f"the checker missed {events} from {lost.node} at {lost.at_us / SECOND:.3f} s"
 
     def _violated(

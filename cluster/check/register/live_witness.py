@@ -11,6 +11,7 @@ from cluster.check.register.register_operations import RegisterOp
 from cluster.check.violation import Violation
 from cluster.core.types import SECOND
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import format_count
 
 CHECK_NAME = "linearizable"
 WITNESS_OPS_MAX = 64  # the most operations that a witness lists
@@ -43,8 +44,7 @@ class RecentOperations:
 def build_violation(key: str, culprit: RegisterOp, recent: RecentOperations) -> Violation:
     """Build the violation for `culprit`, the operation that cannot be linearized."""
     evidence = f"{key}: no linearizable order exists for {_format_operation(culprit)} at {culprit.node or '?'}"
-    noun = "operation" if recent.earlier_count == 1 else "operations"
-    earlier = [f"({recent.earlier_count} earlier {noun} on {key})"] if recent.earlier_count else []
+    earlier = [f"({format_count(recent.earlier_count, 'earlier operation')} on {key})"] if recent.earlier_count else []
     witness = (*earlier, *(_format_witness_line(op, op is culprit) for op in recent.operations))
     values = (culprit.expect, culprit.value) if culprit.f == "cas" else (culprit.value,)
     detail = ViolationDetail((culprit.node,) if culprit.node else (), key, values, culprit.f, culprit.process)

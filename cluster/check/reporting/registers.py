@@ -24,6 +24,7 @@ from cluster.check.reporting.witness_diagram import (
     format_value,
     wrap_to_width,
 )
+from cluster.text.phrases import format_count
 
 _UNDECIDED_KEYS_SHOWN_MAX = 5
 # Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.
@@ -63,10 +64,6 @@ def format_verdict(source: str, operations: Operations, result: HistoryResult, e
 
 def format_elapsed(elapsed_ms: float) -> str:
     return f"{elapsed_ms:.0f} ms" if elapsed_ms < 10_000 else f"{elapsed_ms / 1_000:.0f} s"
-
-
-def format_count(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def format_details(
@@ -195,7 +192,7 @@ def _format_undecided_keys(operations: Operations, result: HistoryResult, width:
 
 def _describe_omitted_keys(key_count: int) -> str:
     omitted = key_count - _UNDECIDED_KEYS_SHOWN_MAX
-    return f"{omitted} more key{'s' * (omitted != 1)}"
+    return format_count(omitted, "more key")
 
 
 def _format_initial_values(values_by_key: dict[str, tuple[Value, ...]], key_count: int, width: int) -> list[str]:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 
 from cluster.check.models import Value
 from cluster.check.register.witness import Witness, WitnessOperation
+from cluster.text.phrases import format_count, join_words
 from cluster.text.wrapping import wrap_words
 
 DEFAULT_WIDTH = 80
@@ -36,7 +37,7 @@ def draw_witness(witness: Witness, width: int = DEFAULT_WIDTH) -> list[str]:
     omitted = len(witness.operations) - len(shown)
     lines = [*_draw_lanes(shown, width), "", *_format_operation_table(shown, width)]
     if omitted:
-        lines += wrap_to_width(f"({omitted} earlier operation{'s' * (omitted != 1)} omitted; see --json)", width)
+        lines += wrap_to_width(f"({format_count(omitted, 'earlier operation')} omitted; see --json)", width)
     return lines
 
 
@@ -220,7 +221,7 @@ def format_alternatives(values: Iterable[Value], has_more: bool = False) -> str:
         return "none"
     if has_more:
         formatted.append("others")
-    return " or ".join((", ".join(formatted[:-1]), formatted[-1])) if len(formatted) > 1 else formatted[0]
+    return join_words(formatted, "or")
 
 
 def wrap_to_width(text: str, width: int = DEFAULT_WIDTH) -> list[str]:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from cluster.check.reporting.registers import format_count, format_elapsed, format_skipped
+from cluster.check.reporting.registers import format_elapsed, format_skipped
 from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
 from cluster.check.workloads.result import Result, Verdict
+from cluster.text.phrases import format_count
 from cluster.text.wrapping import wrap_words
 
 

@@ -20,6 +20,7 @@ from cluster.commands.verb import (
 )
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import Micros
+from cluster.text.phrases import join_words
 
 HITS_MAX = 1_000  # the most calls that one response fault can affect
 TEXT_CHARS_MAX = 200
@@ -192,7 +193,7 @@ def _parse_arm(line: Line) -> ArmFailpoint:
     failpoint = match_name(word.text, known)
     if failpoint is None:
         raise invalid_word(word, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
-    expected = f"{', '.join(ACTIONS[:-1])} or {ACTIONS[-1]}"
+    expected = join_words(ACTIONS, "or")
     action = line.take(expected)
     if action.key not in ACTIONS:
         raise invalid_word(action, expected, ACTIONS)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.text.phrases import format_count
 from scenarios.drill.scoring.ground_truth import GroundTruth
 
 SERVED_MIN = 0.9  # a batch is `clean` only if it completes at least this share of the expected work
@@ -58,11 +59,6 @@ class BatchResult(msgspec.Struct, frozen=True):
         return self.host_overloaded or self.verdict == "ERROR" or is_failed_baseline
 
 
-def format_violations(count: int) -> str:
-    """Format a count as `1 violation` or `10 violations`."""
-    return f"{count} violation{'' if count == 1 else 's'}"
-
-
 def describe_batch(batch: BatchResult) -> str:
     """Describe the result of a batch in a few words."""
     if batch.host_overloaded:
@@ -70,5 +66,5 @@ def describe_batch(batch: BatchResult) -> str:
     if batch.invalid:
         return "not scored (no valid result)"
     if batch.violations or batch.clean:
-        return format_violations(batch.violations) if batch.violations else "clean"
+        return format_count(batch.violations, "violation") if batch.violations else "clean"
     return f"no violations, but only {batch.served:.0%} of requests served"

@@ -9,7 +9,7 @@ Invariant: a condition must persist before its alert fires, so that an ordinary 
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from statistics import median
 from typing import Final
 
@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
+from cluster.text.phrases import join_words
 from scenarios.drill.trainee.observations import AlertState
 
 # Alert kind -> display name.
@@ -101,7 +102,7 @@ class LabAlertMonitor:
         if suspected := count_suspicions(view):
             most = max(suspected.values())
             nodes = [node for node, count in suspected.items() if count == most]
-            yield LabAlert("suspected", most, f"{join_nodes(nodes)} suspected by {most} nodes")
+            yield LabAlert("suspected", most, f"{join_words(nodes)} suspected by {most} nodes")
         if behind := {node: count for node, count in entries_behind(view).items() if count > REPLICATION_LAG_MAX}:
             node, count = max(behind.items(), key=lambda item: item[1])
             yield LabAlert("lag", count, f"{node} is {count} log entries behind the leader")
@@ -172,8 +173,3 @@ def recent_node_states(view: ClusterView) -> list[NodeState]:
     """Return the state of each node that has reported recently."""
     states = (node.state for node in view.nodes.values())
     return [state for state in states if state is not None and view.now_us - state.at_us < _NODE_STATE_MAX_AGE_US]
-
-
-def join_nodes(nodes: Sequence[NodeId]) -> str:
-    """Join node names as `n1, n2 and n4`."""
-    return " and ".join(filter(None, (", ".join(nodes[:-1]), nodes[-1])))

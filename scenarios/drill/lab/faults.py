@@ -16,8 +16,8 @@ from itertools import combinations
 import msgspec
 
 from cluster.core.types import NodeId
+from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.alerts import join_nodes
 from scenarios.spec.drill import ActionItem
 
 LAB = "lab"  # used in place of an incident slug
@@ -162,13 +162,13 @@ class LabFault(msgspec.Struct, frozen=True):
     @property
     def event(self) -> str:
         """The start of the fault as a clause, such as "n2 hung without exiting"."""
-        return self.template.event_template.format(nodes=join_nodes(self.nodes), others=join_nodes(self.healthy_nodes))
+        return self.template.event_template.format(nodes=join_words(self.nodes), others=join_words(self.healthy_nodes))
 
     @property
     def description(self) -> str:
         template = self.template
         return (template.singular_text if len(self.nodes) == 1 else template.plural_text).format(
-            nodes=join_nodes(self.nodes), others=join_nodes(self.healthy_nodes)
+            nodes=join_words(self.nodes), others=join_words(self.healthy_nodes)
         )
 
     @property

@@ -8,13 +8,14 @@ and drill scripts refer to its entries by id or by text. Do not change the ids o
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import combinations, zip_longest
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.text.phrases import join_words
 from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.faults import NODES, TEMPLATES, LabFault
@@ -79,7 +80,7 @@ def list_former_texts(fault: LabFault) -> tuple[str, ...]:
     if names is None:
         return ()
     text = names.singular_text if len(fault.nodes) == 1 else names.plural_text
-    return (text.format(nodes=_join_node_names(fault.nodes), others=_join_node_names(fault.healthy_nodes)),)
+    return (text.format(nodes=join_words(fault.nodes), others=join_words(fault.healthy_nodes)),)
 
 
 def _former_id(fault: LabFault) -> str:
@@ -96,7 +97,3 @@ def _list_faults_on(nodes: tuple[NodeId, ...]) -> list[LabFault]:
     """Return one fault on `nodes` per cause, including faults that no drill injects."""
     # A cause without a plural text applies only to a single node.
     return [LabFault(cause, nodes) for cause, template in TEMPLATES.items() if len(nodes) == 1 or template.plural_text]
-
-
-def _join_node_names(nodes: Sequence[str]) -> str:
-    return nodes[0] if len(nodes) == 1 else f"{', '.join(nodes[:-1])} and {nodes[-1]}"

@@ -8,10 +8,10 @@ from __future__ import annotations
 import random
 from zlib import crc32
 
+from cluster.text.phrases import join_words
 from scenarios.drill.engine.choices import Choice, shuffle_choices
 from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.faults import LAB, LabFault, pick_fault
 from scenarios.drill.lab.former_choices import pick_former_choices
 
@@ -49,7 +49,7 @@ def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
     wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
     suffix = ""
     if level < DETAIL_LEVEL_MIN:  # the trainee need not find the faulty nodes, so every choice names them
-        suffix = f" ({join_nodes(fault.nodes)})"
+        suffix = f" ({join_words(fault.nodes)})"
         wrong = [cause for cause in wrong if len(fault.nodes) == 1 or cause != causes.SLOW_LEADER]
     sampled = random.Random(f"{seed}/{LAB}/{level}/choices").sample(wrong, LEVELS[level].choice_count - 1)
     return [Choice(cause.id, cause.text + suffix) for cause in (fault.cause, *sampled)]

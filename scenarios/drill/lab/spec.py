@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Literal
 
 from cluster.core.types import NodeId
+from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.faults import LAB, NODES, LabFault, pick_fault
 from scenarios.drill.lab.former_choices import build_former_diagnoses, list_former_texts
 from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
@@ -60,7 +60,7 @@ def build_spec(seed: int) -> IncidentSpec:
             hints=(
                 INVESTIGATION_HINT,
                 f"{symptom[:1].upper()}{symptom[1:]}.",
-                f"Look at {join_nodes(fault.nodes)}.",
+                f"Look at {join_words(fault.nodes)}.",
             ),
             evidence_logs=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=template.lesson,

@@ -6,10 +6,10 @@ from collections import Counter
 
 import msgspec
 
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.team import Role
-from scenarios.drill.scoring.impact_units import format_count
 from scenarios.drill.trainee.actions import Verb, to_display_name
 
 # The singular and plural noun for each command, in the order of a typical response.

@@ -16,6 +16,7 @@ from enum import Enum, auto
 
 import msgspec
 
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.lab.faults import LAB
@@ -23,11 +24,6 @@ from scenarios.spec.drill import DrillSpec
 from scenarios.verdict.metrics import expression_sources
 
 _DEFAULT_WORK_NOUN = "requests served"
-
-
-def format_count(count: int, singular: str, plural: str = "") -> str:
-    """Format a count with its noun: `1 batch`, `1,200 batches`. The plural defaults to the singular plus "s"."""
-    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
 def format_duration(seconds: float) -> str:

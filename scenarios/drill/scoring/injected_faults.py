@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from cluster.text.phrases import format_count, join_words
 from scenarios.drill.scoring.ground_truth import InjectedFault
 from scenarios.records import Line, Records, RunParams
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
@@ -104,13 +105,13 @@ def _describe_period(period: FaultPeriod, processes_text: str, params: RunParams
     duration = _format_ms(planned_ms)
     lasting = _describe_duration(period, planned_ms)
     link = _describe_link(fault.target)
-    responses = f"{period.hits} response{'' if period.hits == 1 else 's'}"
+    responses = format_count(period.hits, "response")
     descriptions = {
         "pause": f"{processes_text} paused{lasting}",
         "kill": f"{processes_text} crashed (SIGKILL), down{lasting}",
         "term": f"{processes_text} shut down (SIGTERM), down{lasting}",
         "restart": f"{processes_text} restarted",
-        "delay": f"{processes_text} stalled for {duration} in {period.hits} request{'' if period.hits == 1 else 's'}",
+        "delay": f"{processes_text} stalled for {duration} in {format_count(period.hits, 'request')}",
         "skew": (
             f"clock of {processes_text} {_format_ms(abs(fault.skew_ms) * scale)} "
             f"{'ahead' if fault.skew_ms > 0 else 'behind'}"
@@ -141,7 +142,7 @@ def _describe_link(target: str) -> str:
     groups = [group[0] if len(group) == 1 else f"{{{', '.join(group)}}}" for group in sides.groups]
     if sides.one_way:
         return f"from {groups[0]} to {groups[1]}"
-    return f"between {', '.join(groups[:-1])} and {groups[-1]}"
+    return f"between {join_words(groups)}"
 
 
 def _format_ms(ms: float) -> str:

@@ -11,6 +11,7 @@ from cluster.sim.setup import display_fault_kind
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
+from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
 from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
 
@@ -45,10 +46,10 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
     """Format a sweep's report as text."""
     exercised = msgspec.convert(report["exercised"], dict[str, int])
     violations = report["violations"]
-    done = ", ".join(_format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
+    done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
     verdict = _VERDICT_LABELS.get(report["verdict"], report["verdict"].upper())
     lines = [
-        f"{verdict}: {_format_count(report['seeds'], 'seed')}, {report['steps']:,} steps",
+        f"{verdict}: {format_count(report['seeds'], 'seed')}, {report['steps']:,} steps",
         f"{report['virtual_s']:,} simulated seconds in {report['wall_s']} s",
         f"{report['messages']:,} messages ({report['messages_per_s']:,}/s), {report['heartbeats']:,} heartbeats",
         f"exercised: {done}",
@@ -60,7 +61,7 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
         if later := v["later_violation"]:
             lines.append(f"  later in the script: {display_check(later['monitor'])} violated: {later['evidence']}")
         lines += _describe_conditions(v["conditions"])
-        faults = ("the script and " if v["script"] else "") + _format_count(v["repro_faults"], "random fault")
+        faults = ("the script and " if v["script"] else "") + format_count(v["repro_faults"], "random fault")
         label = "minimized repro" if _is_minimized(v) else "repro"
         lines.append(f"  {label}: {v['repro'] or 'not written'} ({faults}, fails at step {v['repro_steps']})")
     if omitted := report["truncated"].get("violations"):
@@ -87,17 +88,13 @@ def _describe_verdict(report: Mapping[str, Any]) -> str:
     if not report["violations"]:
         return reason
     checks = ", ".join(dict.fromkeys(display_check(v["monitor"]) for v in report["violations"]))
-    failed = f"{report['violating_seeds']:,} of {_format_count(report['seeds'], 'seed')} failed ({checks})"
+    failed = f"{report['violating_seeds']:,} of {format_count(report['seeds'], 'seed')} failed ({checks})"
     return f"{failed}; {reason}" if reason else failed
-
-
-def _format_count(count: int, singular: str, plural: str = "") -> str:
-    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
 def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
     """List the gossip invariants that some seed exercised, and separately those that the sweep says nothing about."""
-    checked = [f"{name} ({_format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
+    checked = [f"{name} ({format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
     unchecked = [name for name, seeds in seeds_by_invariant.items() if not seeds]
     lines = [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
     if unchecked:

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from rich.cells import cell_len
 
 from cluster.text.escaping import escape_csv_cell
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from scenarios.drill.report.comparison import (
     WEAK_PERCENT,
@@ -27,7 +28,6 @@ from scenarios.drill.report.comparison import (
 from scenarios.drill.report.debrief.score_breakdown import explain_penalties
 from scenarios.drill.report.results import Result, ResultSet
 from scenarios.drill.report.saved_drill import SavedDrill
-from scenarios.drill.scoring.impact_units import format_count
 from scenarios.drill.scoring.score import PART_NAMES
 from tui.cli.wrapping import output_width, wrap_words
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, USAGE
 from tui.cli.incident.options import JSON_OPTION, complete_incident, print_result
 from tui.cli.wrapping import wrap_report
@@ -54,7 +55,7 @@ def _format_result(result: Validation) -> str:
 
     count = len(result.errors)
     if count:
-        summary = f"✗ {result.path}: {count} error{'s' * (count != 1)}"
+        summary = f"✗ {result.path}: {format_count(count, 'error')}"
     else:
         summary = f"✓ {result.path}: {result.slug} is valid{'' if result.has_drill else ' (it has no drill)'}"
     return wrap_report("\n".join(mask_controls(str(line)) for line in (*result.errors, summary)))

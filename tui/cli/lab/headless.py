@@ -26,6 +26,7 @@ from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 from tui.cli.lab.announcer import Announcer, describe_command_results
@@ -77,7 +78,7 @@ def _print_unexpected_exits(document: Mapping[str, Any]) -> None:
     for exit_report in document["unexpected_exits"][:UNEXPECTED_EXITS_SHOWN_MAX]:
         print_error(describe_unexpected_exit(exit_report), GOOD)
     if (more := document["totals"]["unexpected_exits"] - UNEXPECTED_EXITS_SHOWN_MAX) > 0:
-        print_error(f"and {more} more unexpected exit{'s' * (more != 1)}", GOOD)
+        print_error(f"and {format_count(more, 'more unexpected exit')}", GOOD)
 
 
 async def _run_lab(spec: LabSpec, steps: Steps, duration_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:

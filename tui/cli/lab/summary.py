@@ -17,6 +17,7 @@ from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.suspicions import describe_cause_counts
 from cluster.telemetry.view import ClusterView
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows, verdict_row, warning_rows
@@ -36,8 +37,8 @@ def format_exit_summary(view: ClusterView) -> str:
     minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
     parts = [
         f"ran {minutes}:{seconds:02}",
-        _format_count(view.faults_total, "fault"),
-        _format_count(view.leader_terms_total, "leader term"),
+        format_count(view.faults_total, "fault"),
+        format_count(view.leader_terms_total, "leader term"),
     ]
     if view.ops is not None:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")
@@ -64,16 +65,12 @@ def format_lab_status(view: ClusterView) -> str:
     state = current_leader(view)
     leader = find_running_leader(view) if view.has_user_nodes else state and state.node
     parts = [
-        _format_count(len(view.nodes), "node"),
+        format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",
         f"leader {view.name_of(leader)}" if leader else "no leader",
     ]
-    parts.append(_format_count(len(view.faults), "fault") if view.faults else "no faults")
+    parts.append(format_count(len(view.faults), "fault") if view.faults else "no faults")
     return ", ".join([*parts, *(["frozen"] if view.frozen else []), *(["kept"] if view.kept else [])])
-
-
-def _format_count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def format_report(report: dict[str, Any]) -> str:
@@ -90,7 +87,7 @@ def format_spoken_report(report: dict[str, Any]) -> str:
 
 
 def _format_heading(report: dict[str, Any]) -> str:
-    size = f"{_format_count(report['nodes'], 'node')}, {_format_count(report['voters'], 'voter')}"
+    size = f"{format_count(report['nodes'], 'node')}, {format_count(report['voters'], 'voter')}"
     return f"{size}, profile {report['profile']}, seed {report['seed']}"
 
 
@@ -170,7 +167,7 @@ def _tuning_rows(report: dict[str, Any]) -> list[Row]:
 
 
 def _describe_false_suspicions(period: Mapping[str, Any]) -> str:
-    count = f"{_format_count(period['false_suspicions'], 'false suspicion')} in {period['duration_ms'] / 1000:.1f} s"
+    count = f"{format_count(period['false_suspicions'], 'false suspicion')} in {period['duration_ms'] / 1000:.1f} s"
     return f"{count} ({period['false_per_min']:.1f} per minute)" if period["false_per_min"] else count
 
 
@@ -228,7 +225,7 @@ def _describe_shutdown(report: Mapping[str, Any]) -> str:
 def _describe_acked_writes(report: dict[str, Any]) -> str:
     if report["acked_lost"] is None:
         return "not verified"
-    return f"{_format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
+    return f"{format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
 
 
 def _format_optional_bool(value: bool | None, yes: str, no: str) -> str:
@@ -239,5 +236,5 @@ def _format_optional_bool(value: bool | None, yes: str, no: str) -> str:
 
 def _describe_invariants(invariants: dict[str, Any], violation_count: int) -> str:
     unknown = [display_check(name) for name, state in invariants["states"].items() if state == "unknown"]
-    summary = f"{_format_count(violation_count, 'violation')} in {_format_count(invariants['checked'], 'check')}"
+    summary = f"{format_count(violation_count, 'violation')} in {format_count(invariants['checked'], 'check')}"
     return summary + (f"; unknown: {', '.join(unknown)}" if unknown else "")

@@ -15,6 +15,7 @@ from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
+from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.lab.summary import format_fault, format_operations, other_command_row
 from tui.cli.launcher_name import with_launcher_name
@@ -28,7 +29,7 @@ _LEADERS_SHOWN_MAX = 12
 def format_own_report(report: dict[str, Any], recording: str = "") -> str:
     """Format the report. `recording` is the path of the run's recording, or ""."""
     names = {server["node"]: server["name"] for server in report.get("servers", ())}
-    nodes = f"{report['nodes']} {'server' if names else 'node'}{'s' * (report['nodes'] != 1)}"
+    nodes = format_count(report["nodes"], "server" if names else "node")
     heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
     rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording)]
     return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.core.types import SECOND
 from cluster.telemetry.user_node_report import derive_user_node_verdict
 from cluster.telemetry.view import ClusterView
+from cluster.text.phrases import format_count
 
 
 def format_own_exit_summary(view: ClusterView) -> str:
@@ -15,7 +16,7 @@ def format_own_exit_summary(view: ClusterView) -> str:
     parts = [
         f"ran {minutes}:{seconds:02}",
         *([] if view.servers else [f"{view.traffic.counts.messages} messages"]),
-        f"{view.faults_total} fault{'s' * (view.faults_total != 1)}",
+        format_count(view.faults_total, "fault"),
     ]
     if view.ops is not None and view.lab.workload:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")

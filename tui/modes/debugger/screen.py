@@ -12,6 +12,7 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from cluster.telemetry.outline import PlaybackProgress
+from cluster.text.phrases import format_count
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
@@ -90,7 +91,7 @@ class DebuggerScreen(ModeScreen):
         if pane == "diagram":
             rows = len(view.branch.rows)
             messages = view.branch.message_count
-            return ((f"  {rows:,} row{'s' * (rows != 1)} for {messages:,} message{'s' * (messages != 1)}", "dim"),)
+            return ((f"  {format_count(rows, 'row')} for {format_count(messages, 'message')}", "dim"),)
         return self._why_key_hints() if pane == "debugger_why" and self._why_has_entries else ()
 
     def _why_key_hints(self) -> Row:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from textwrap import wrap as wrap_text
 
+from cluster.text.phrases import join_words, pluralize
 from tui.state import Row, Span
 
 SECOND_US = 1_000_000
@@ -172,7 +173,7 @@ def group_digits(text: str) -> str:
 
 def count(number: int, singular: str, plural: str = "") -> str:
     """Format a number with its noun: `1 entry`, `2 entries`, `3 995 entries`."""
-    return f"{format_number(number)} {singular if number == 1 else plural or singular + 's'}"
+    return f"{format_number(number)} {pluralize(number, singular, plural)}"
 
 
 def format_occurrences(number: int) -> str:
@@ -184,9 +185,7 @@ def join_names(names: Sequence[str], max_names: int = 6) -> str:
     """Join names in prose: `n1`, `n1 and n2`, `n1, n2 and n3`, `n1, n2, n3 and 44 more`."""
     if len(names) > max_names:
         return f"{', '.join(names[: max_names - 1])} and {len(names) - max_names + 1} more"
-    if len(names) < 2:
-        return "".join(names)
-    return f"{', '.join(names[:-1])} and {names[-1]}"
+    return join_words(names)
 
 
 def draw_bar(fraction: float, width: int, *, ascii: bool = False) -> str:

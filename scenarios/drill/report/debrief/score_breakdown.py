@@ -9,10 +9,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
 from scenarios.drill.report.saved_drill import SavedDrill
-from scenarios.drill.scoring.impact_units import ImpactMeter, format_count, list_unclean_batches
+from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.rules.v1 import RECOVERY_TARGET_FACTOR
 from scenarios.drill.scoring.score import (
     ACK_PART,

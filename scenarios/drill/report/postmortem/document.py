@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
 from cluster.text.escaping import escape_markdown, markdown_code
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
@@ -24,7 +25,7 @@ from scenarios.drill.report.postmortem.phrases import as_sentence, capitalize, f
 from scenarios.drill.report.postmortem.timeline import describe_alert, describe_change, list_events
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.ground_truth import distinct_examples
-from scenarios.drill.scoring.impact_units import ImpactSource, format_count, format_duration
+from scenarios.drill.scoring.impact_units import ImpactSource, format_duration
 from scenarios.drill.scoring.rules.assessment import is_change
 from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec

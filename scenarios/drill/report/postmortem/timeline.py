@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord, last_action
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
@@ -20,7 +21,7 @@ from scenarios.drill.report.debrief.releases import describe_release, list_relea
 from scenarios.drill.report.debrief.timeline import list_distinct_alerts
 from scenarios.drill.report.postmortem.facts import IncidentFacts
 from scenarios.drill.report.postmortem.phrases import capitalize, format_batches
-from scenarios.drill.scoring.impact_units import format_count, format_duration
+from scenarios.drill.scoring.impact_units import format_duration
 from scenarios.drill.trainee.actions import Verb
 
 _TimedText = tuple[float, str]  # seconds since the drill started, and what happened

@@ -41,6 +41,7 @@ from cluster.telemetry.input_kinds import (
 )
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
+from cluster.text.phrases import format_count
 from tui.widgets.drawing.spans import count, duration, join_names
 
 # The short label for each kind of message.
@@ -138,7 +139,7 @@ def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
     ]
     others = count_by_kind.total() - sum(count_by_kind[kind] for kind, _ in named_kinds)
     responses = sum(number for kind, number in count_by_kind.items() if kind.endswith("Response"))
-    amounts += [f"{responses:,} response{'s' * (responses > 1)}"] if responses else []
+    amounts += [format_count(responses, "response")] if responses else []
     return amounts + ([f"{others - responses} others"] if others > responses else [])
 
 

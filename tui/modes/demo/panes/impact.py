@@ -18,6 +18,7 @@ from pathlib import PurePath
 
 import msgspec
 
+from cluster.text.phrases import pluralize
 from scenarios.spec.demo import HeadlineNumber
 from scenarios.watch.cells import format_cell
 from scenarios.watch.demo import UNKNOWN_NUMBER, format_headline_number
@@ -56,9 +57,7 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
         return _impact_from_spec(run, demo_counter) if run.workload_start_ns else None
     if run.outcome is not None:
         violations = run.outcome.violations.count
-        return Impact(
-            violations, f"violation{'' if violations == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict]
-        )
+        return Impact(violations, f"{pluralize(violations, 'violation')} found", VERDICT_STYLES[run.outcome.verdict])
     return _impact_from_counters(run) or _impact_from_rows(run) if run.workload_start_ns else None
 
 

@@ -21,7 +21,7 @@ from tui.modes.incidents.panes.progress_text import Sentence
 from tui.modes.incidents.state import BROKEN, FIXED, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
-from tui.widgets.drawing.spans import format_number, join_names
+from tui.widgets.drawing.spans import count, format_number, join_names
 
 UNMET_CONDITIONS_MAX = 2  # the most unmet preconditions to name for an inconclusive run; the rest are counted
 # The number of characters that fit in two rows of 80 columns. A longer text may omit the names of the failed checks.
@@ -113,7 +113,7 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
 def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outcome) -> str:
     """Describe the user's actions in a manual run and their result, and say how to rerun both variants."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
-    result = f"{outcome.verdict} with {_format_violation_count(outcome.violations.count)}"
+    result = f"{outcome.verdict} with {count(outcome.violations.count, 'violation')}"
     final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
     modified = _describe_changed_settings(incident, final_outcome)
     fault_summary = manual_prompt.summarize_manual_faults(run)
@@ -148,7 +148,8 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
             if 0 < len(lacking) < len(incident.minimal_fix)
             else ""
         )
-        return f"{message} passed{f' (before: {_format_violation_count(before)})' if before else ''}.{fix_note}"
+        comparison = f" (before: {count(before, 'violation')})" if before else ""
+        return f"{message} passed{comparison}.{fix_note}"
     rules = join_names(_violated_rules(view.runs[outcome.variant], outcome), 3)
     failed = f"{'still ' if 0 < before <= outcome.violations.count else ''}{_describe_result(outcome)}"
     failed += f" instead of {format_number(before)}" if before > outcome.violations.count else ""
@@ -184,7 +185,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
     """Explain why a run is inconclusive."""
     if run.answers and set(run.answers) == {NO_FAULT} and outcome.violations.count:
         impact = (
-            f"the run still had {_format_violation_count(outcome.violations.count)}: "
+            f"the run still had {count(outcome.violations.count, 'violation')}: "
             f"{join_names(_violated_rules(run, outcome), 3)}"
         )
         explanation = "For a verdict, press v to run both variants with the fault."
@@ -215,12 +216,8 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
 
 def _describe_result(outcome: Outcome) -> str:
     if outcome.verdict == "FAIL" or outcome.violations.count:
-        return f"had {_format_violation_count(outcome.violations.count)}"
+        return f"had {count(outcome.violations.count, 'violation')}"
     return "passed" if outcome.verdict == "PASS" else "had no violations"
-
-
-def _format_violation_count(violation_count: int) -> str:
-    return f"{format_number(violation_count)} violation{'' if violation_count == 1 else 's'}"
 
 
 def _describe_changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
