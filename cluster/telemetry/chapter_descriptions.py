@@ -17,8 +17,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry import events as e
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.durations import format_duration
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_duration
 
 _DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
 _VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}

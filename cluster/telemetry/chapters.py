@@ -16,12 +16,12 @@ from typing import Final
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry import events as e
 from cluster.telemetry.chapter_descriptions import describe_event
-from cluster.telemetry.durations import format_duration
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
 from cluster.telemetry.outline import Chapter, LeaderSpan, Outline
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
+from cluster.text.durations import format_duration
 
 _CHAPTER_EVENTS: Final = frozenset(
     {

@@ -23,7 +23,6 @@ from cluster.telemetry import events, traffic
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.durations import format_duration, humanize_durations
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
@@ -60,6 +59,7 @@ from cluster.telemetry.view import (
     TuningPeriod,
 )
 from cluster.telemetry.violation_text import describe_check
+from cluster.text.durations import format_duration, humanize_durations
 from cluster.text.phrases import format_count
 
 PAST_FAULTS_MAX = 100

@@ -52,7 +52,7 @@ ALLOWED = {
         "cluster/check/reporting/registers.py: , so that the lines' order counts",
     ),
     "converts units and symbols in finished text for display or speech": (
-        "cluster/telemetry/durations.py",
+        "cluster/text/durations.py",
         "tui/modes/lab/panes/plain_text.py",
     ),
     "drives the real screen as a test does, and fails if a label changes": ("tui/tools/bench/",),

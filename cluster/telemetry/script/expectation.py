@@ -15,10 +15,10 @@ from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.durations import format_duration
 from cluster.telemetry.roster import current_observers, find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.durations import format_duration
 
 # Writes count as stopped after this long without an acknowledgement, or after the whole window if that is shorter.
 WRITES_STOPPED_US: Micros = 1 * SECOND

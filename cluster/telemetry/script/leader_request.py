@@ -12,9 +12,9 @@ from cluster.commands import model
 from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.durations import format_duration
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_duration
 
 # The timeout of a leader request, and of the `put` and `get` commands.
 COMMAND_TIMEOUT_US: Micros = 4 * SECOND
