@@ -12,6 +12,12 @@ def format_duration(duration_us: int) -> str:
     return f"{duration_us / 1000:.0f} ms" if duration_us < 1_000_000 else f"{duration_us / 1_000_000:.1f} s"
 
 
+def format_minutes(seconds: float) -> str:
+    """Format a duration as `1:05`, rounded down. A negative duration is `0:00`."""
+    minutes, rest = divmod(max(0, int(seconds)), 60)
+    return f"{minutes}:{rest:02}"
+
+
 def humanize_durations(reason: str) -> str:
     """Rewrite each duration of 1000 ms or more in the text as seconds."""
     return (

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from cluster.text.durations import format_duration
 from scenarios.spec.sources import kind_of, parse_source
 from scenarios.watch.messages import RecordLines, record_time_ns
 
@@ -107,9 +108,4 @@ def describe_window_position(run: RunView, fault: ObservedFault) -> str:
     if position is None:
         return ""
     text = f"{position.relation} the window"
-    return text if position.distance_ns is None else f"{_format_duration(position.distance_ns)} {text}"
-
-
-def _format_duration(duration_ns: int) -> str:
-    duration_ms = duration_ns // 1_000_000
-    return f"{duration_ms} ms" if duration_ms < 1_000 else f"{duration_ms / 1_000:.1f} s"
+    return text if position.distance_ns is None else f"{format_duration(position.distance_ns // 1_000)} {text}"

@@ -15,6 +15,7 @@ from itertools import pairwise
 
 from cluster.core.types import Micros
 from cluster.telemetry.outline import Outline, PlaybackProgress, SearchMatches
+from cluster.text.durations import format_minutes
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
@@ -145,5 +146,5 @@ def _join_fitting(statements: Sequence[str], max_width: int) -> str:
 
 
 def _format_position(span_us: int) -> str:
-    minutes, tenths = divmod(max(0, span_us) // 100_000, 600)
-    return f"{minutes}:{tenths // 10:02}.{tenths % 10}"
+    seconds, tenths = divmod(max(0, span_us) // 100_000, 10)
+    return f"{format_minutes(seconds)}.{tenths}"

@@ -24,6 +24,7 @@ from cluster.check.reporting.witness_diagram import (
     format_value,
     wrap_to_width,
 )
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 
 _UNDECIDED_KEYS_SHOWN_MAX = 5
@@ -58,12 +59,8 @@ class RegisterReport(NamedTuple):
 def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:
     """Format the first line of the report: the verdict and the size of the history."""
     size = f"{format_count(operations.count, 'operation')} on {format_count(len(operations.by_key), 'key')}"
-    details = f"{size}, model {operations.model}, {format_elapsed(elapsed_ms)}"
+    details = f"{size}, model {operations.model}, {format_duration(round(elapsed_ms * 1_000))}"
     return f"{source}: {result.verdict.upper().replace('-', ' ')}  ({details})"
-
-
-def format_elapsed(elapsed_ms: float) -> str:
-    return f"{elapsed_ms:.0f} ms" if elapsed_ms < 10_000 else f"{elapsed_ms / 1_000:.0f} s"
 
 
 def format_details(

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from cluster.check.reporting.registers import format_elapsed, format_skipped
+from cluster.check.reporting.registers import format_skipped
 from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
 from cluster.check.workloads.result import Result, Verdict
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 from cluster.text.wrapping import wrap_words
 
@@ -30,7 +31,7 @@ class WorkloadReport(NamedTuple):
             format_count(self.operation_count, "operation"),
             f"workload {self.workload}",
             *result.consistency,
-            format_elapsed(self.elapsed_ms),
+            format_duration(round(self.elapsed_ms * 1_000)),
         ]
         lines = []
         for anomaly in result.anomalies:

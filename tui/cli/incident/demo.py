@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
+from cluster.text.durations import format_minutes
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
 from tui.cli.incident.options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
 from tui.cli.launcher_name import with_launcher_name
@@ -185,8 +186,7 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
         last = last_runs(runs_dir, slug)
         verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
         status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
-        minutes, seconds = divmod(index * incident_duration_s, 60)
-        print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
+        print(f"{format_minutes(index * incident_duration_s):>6}  {slug:<22} {status}\n        {headline}")
         missing += recorded_pair is None
     if missing:
         print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")

@@ -17,6 +17,7 @@ from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.suspicions import describe_cause_counts
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
@@ -34,9 +35,8 @@ def format_exit_summary(view: ClusterView) -> str:
         from tui.cli.own.report import format_own_exit_summary
 
         return format_own_exit_summary(view)
-    minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
     parts = [
-        f"ran {minutes}:{seconds:02}",
+        f"ran {format_minutes((view.now_us - view.lab.at_us) // SECOND)}",
         format_count(view.faults_total, "fault"),
         format_count(view.leader_terms_total, "leader term"),
     ]
@@ -61,12 +61,12 @@ def format_lab_status(view: ClusterView) -> str:
     """
     if view.lab is None:
         return "starting"
-    minutes, seconds = divmod(max(0, view.latest_event_us - view.lab.at_us) // SECOND, 60)
+    uptime = format_minutes((view.latest_event_us - view.lab.at_us) // SECOND)
     state = current_leader(view)
     leader = find_running_leader(view) if view.has_user_nodes else state and state.node
     parts = [
         format_count(len(view.nodes), "node"),
-        f"{minutes}:{seconds:02}",
+        f"{uptime}",
         f"leader {view.name_of(leader)}" if leader else "no leader",
     ]
     parts.append(format_count(len(view.faults), "fault") if view.faults else "no faults")

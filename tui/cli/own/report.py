@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.core.types import SECOND
 from cluster.telemetry.user_node_report import derive_user_node_verdict
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
 
 
@@ -12,9 +13,8 @@ def format_own_exit_summary(view: ClusterView) -> str:
     """Summarize a run in one line when the user quits."""
     if view.lab is None:
         return "the lab did not start"
-    minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
     parts = [
-        f"ran {minutes}:{seconds:02}",
+        f"ran {format_minutes((view.now_us - view.lab.at_us) // SECOND)}",
         *([] if view.servers else [f"{view.traffic.counts.messages} messages"]),
         format_count(view.faults_total, "fault"),
     ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.telemetry.presence import stops_on_detach
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_minutes
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import count
@@ -25,10 +26,10 @@ def describe_lab_stopped_by_quit(view: ClusterView, ui: UiState, client_name: st
     """Describe the lab that quitting would stop, or return "" if it would keep running."""
     if view.lab is None or not stops_on_quit(view, ui, client_name):
         return ""
-    minutes, seconds = divmod((view.latest_event_us - view.lab.at_us) // 1_000_000, 60)
+    uptime = format_minutes((view.latest_event_us - view.lab.at_us) // 1_000_000)
     faults = count(len(view.faults), "fault") if view.faults else "no faults"
     recording = "recorded" if ui.mode_state(LabState).recording else "not recorded"
-    return f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}."
+    return f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {uptime}, {faults}, {recording}."
 
 
 def summarize_lab(view: ClusterView) -> str:

@@ -11,9 +11,9 @@ from itertools import chain
 
 from rich.cells import cell_len, set_cell_size
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.engine.team import Role
 from tui.modes.drill.panes import console_narrator, debrief_narrator
-from tui.modes.drill.panes.rendering import format_minutes
 from tui.modes.drill.state import DrillState
 from tui.state import Row, Span, UiState
 from tui.web.drill.view import Activity, Participant, TeamState, TeamView

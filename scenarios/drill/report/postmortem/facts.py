@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.effects import is_measured_fix
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, last_action, last_diagnosis
 from scenarios.drill.engine.batch_result import BatchResult
@@ -76,8 +77,7 @@ class IncidentFacts:
     def format_time(self, at_s: float) -> str:
         """Format a moment relative to the first alert: `T+1:05`, `T−0:03`."""
         offset_s = self.seconds_from_page(at_s)
-        minutes, seconds = divmod(abs(offset_s), 60)
-        return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
+        return f"T{'−' if offset_s < 0 else '+'}{format_minutes(abs(offset_s))}"
 
     def describe_host_limited(self, batches: Iterable[BatchResult]) -> str:
         """Describe the lowest share of work that the host-limited `batches` served, and the probable cause."""

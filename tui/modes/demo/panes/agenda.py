@@ -6,6 +6,7 @@ to the questions that the demo asks the audience.
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
 from tui.state import Row
 from tui.widgets.drawing.spans import count, fit
@@ -23,11 +24,6 @@ def render_agenda(demo: DemoState, width: int, height: int) -> list[Row]:
     first = max(0, min(demo.agenda_cursor - list_height // 2, len(demo.slugs) - list_height))
     lines = [_render_entry(demo, index) for index in range(first, min(len(demo.slugs), first + list_height))]
     return fit([(), ((INDENT, ""), (head, "dim")), (), *lines], width, height)
-
-
-def format_minutes(seconds: int) -> str:
-    """Format a duration as minutes and seconds: "4:05"."""
-    return f"{seconds // 60}:{seconds % 60:02}"
 
 
 def _render_entry(demo: DemoState, index: int) -> Row:

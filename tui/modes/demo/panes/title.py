@@ -5,6 +5,7 @@ The incident's name would give away what goes wrong, so it stays hidden until th
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
@@ -23,11 +24,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         (" │ ", "faint"),
         (f"{demo.agenda_index + 1} of {len(demo.slugs)}", "title"),
     ]
-    minutes, seconds = divmod(abs(demo.remaining_s), 60)
     is_overrun = demo.remaining_s < 0
     right: list[Span] = [
         (
-            f"{minutes}:{seconds:02} {'over' if is_overrun else 'left'} ",
+            f"{format_minutes(abs(demo.remaining_s))} {'over' if is_overrun else 'left'} ",
             "warn" if demo.remaining_s <= TIME_LEFT_WARNING_S else "dim",
         )
     ]

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from itertools import chain
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.observations import AlertState
-from tui.modes.drill.panes.rendering import format_minutes, visible_rows
+from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows

@@ -5,8 +5,9 @@ A *release* is a simulated deployment that changes a setting. It may or may not 
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.observations import Change
-from tui.modes.drill.panes.rendering import format_minutes, is_focused, overflow_key
+from tui.modes.drill.panes.rendering import is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState

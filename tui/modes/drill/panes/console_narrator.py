@@ -5,9 +5,10 @@ A *page* is an alert sent to the trainee. A *batch* is one run of the service's 
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
-from tui.modes.drill.panes.rendering import format_minutes, is_focused
+from tui.modes.drill.panes.rendering import is_focused
 from tui.modes.drill.state import NO_SELECTION, DrillState
 from tui.modes.drill.view import CONSOLE_PANES, METRICS_PANE, DrillView
 from tui.state import Row, UiState

@@ -16,11 +16,12 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from itertools import chain
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState
-from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
+from tui.modes.drill.panes.rendering import is_focused, is_searching_all_batches
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, UiState

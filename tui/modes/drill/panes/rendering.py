@@ -41,12 +41,6 @@ def deviation_arrow(deviation: float) -> Span:
     return ("↑ " if deviation > 0 else "↓ ", "warn")
 
 
-def format_minutes(seconds: float) -> str:
-    """Format a duration as `1:05`."""
-    whole = max(0, int(seconds))
-    return f"{whole // 60}:{whole % 60:02}"
-
-
 def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
     """Return the part of `lines` that is visible in the pane named `pane`.
 

@@ -6,9 +6,10 @@ trainee's actions. Below the table is a list of all events.
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.debrief_view import Debrief
-from tui.modes.drill.panes.rendering import batch_status, format_minutes, visible_rows
+from tui.modes.drill.panes.rendering import batch_status, visible_rows
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrap_to_rows

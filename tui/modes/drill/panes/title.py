@@ -6,7 +6,7 @@ update, the number of the batch (one run of the workload) and the difficulty lev
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.rendering import format_minutes
+from cluster.text.durations import format_minutes
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
