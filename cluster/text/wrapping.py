@@ -6,11 +6,18 @@ from textwrap import wrap
 
 
 def wrap_words(
-    text: str, width: int, *, first_prefix: str = "", next_prefix: str = "", split_long: bool = False
+    text: str,
+    width: int,
+    *,
+    first_prefix: str = "",
+    next_prefix: str = "",
+    split_long: bool = False,
+    lines_max: int | None = None,
 ) -> list[str]:
     """Wrap at spaces, never at hyphens. `first_prefix` starts the first line, and `next_prefix` each other one.
 
-    A word that is longer than a line stays whole, so that it can be copied, unless `split_long` is set.
+    A word that is longer than a line stays whole, so that it can be copied, unless `split_long` is set. Text beyond
+    `lines_max` lines is replaced by an ellipsis.
     """
     lines = wrap(
         text,
@@ -19,5 +26,7 @@ def wrap_words(
         subsequent_indent=next_prefix,
         break_long_words=split_long,
         break_on_hyphens=False,
+        max_lines=lines_max,
+        placeholder=" …",
     )
     return lines or [""]

@@ -9,20 +9,20 @@ shows those results in a `CrossTable`. Two values *conflict* if the spec does no
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product, zip_longest
 
 import msgspec
 
 from cluster.core.errors import UsageError
+from cluster.text.columns import align_columns
+from cluster.text.wrapping import wrap_words
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 from scenarios.verdict.run_summary import violations_by_rule
 
 _LINE_WIDTH = 80
-_COLUMN_SEPARATOR = "  "
 _NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
 _INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")  # "VACUOUS": the run did not exercise the incident's failure
 
@@ -175,8 +175,8 @@ def format_matrix(results: Sequence[RunResult], skipped: Mapping[str, str], tabl
 
 def _wrap_hanging(prefix: str, text: str) -> list[str]:
     """Wrap `text` with a hanging indent after `prefix`."""
-    lines = textwrap.wrap(text, _LINE_WIDTH, initial_indent=prefix, subsequent_indent=" " * len(prefix))
-    return [line.replace(_NBSP, " ") for line in lines] or [prefix.rstrip()]
+    lines = wrap_words(text, _LINE_WIDTH, first_prefix=prefix, next_prefix=" " * len(prefix))
+    return [line.replace(_NBSP, " ") for line in lines] if text else [prefix.rstrip()]
 
 
 def _explain_failure(outcome: Outcome) -> str:
@@ -192,30 +192,14 @@ def _format_table(table: CrossTable) -> list[str]:
     """Format the cross table, with each cell's metrics below its verdict and a dash for conflicting values."""
     columns = list(dict.fromkeys(cell.column_value for cell in table.cells))
     rows = [table.cells[i : i + len(columns)] for i in range(0, len(table.cells), len(columns))]
-    blocks = {row[0].row_value: [_format_cell(cell) for cell in row] for row in rows}
-    first = max(map(len, (table.row_setting, *blocks)))
-    width = [
-        max(map(len, (column, *(line for block in blocks.values() for line in block[i]))))
-        for i, column in enumerate(columns)
-    ]
-
-    def line(head: str, texts: Sequence[str]) -> str:
-        return _COLUMN_SEPARATOR.join(
-            (f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))
-        ).rstrip()
-
-    lines = [
-        "",
-        *textwrap.wrap(table.caption, _LINE_WIDTH),
-        "",
-        line("", [table.column_setting]),
-        line(table.row_setting, columns),
-    ]
-    for name, cells in blocks.items():
-        lines += [line("" if i else name, texts) for i, texts in enumerate(zip_longest(*cells, fillvalue=""))]
-    return lines + (
-        textwrap.wrap(f"* {table.footnote}", _LINE_WIDTH, subsequent_indent=_COLUMN_SEPARATOR) if table.footnote else []
-    )
+    grid = [(table.row_setting, *columns)]
+    for row in rows:
+        lines = zip_longest(*map(_format_cell, row), fillvalue="")
+        grid += [("" if i else row[0].row_value, *texts) for i, texts in enumerate(lines)]
+    column_heading = " " * max(len(line[0]) for line in grid) + f"  {table.column_setting}"
+    caption = wrap_words(table.caption, _LINE_WIDTH) if table.caption else []
+    footnote = wrap_words(f"* {table.footnote}", _LINE_WIDTH, next_prefix="  ") if table.footnote else []
+    return ["", *caption, "", column_heading, *align_columns(grid), *footnote]
 
 
 def _format_cell(cell: Cell) -> list[str]:

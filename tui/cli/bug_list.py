@@ -7,8 +7,8 @@ from collections.abc import Iterable
 import click
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
+from cluster.text.wrapping import wrap_words
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.wrapping import wrap_words
 
 LIST_BUGS_VALUE = "?"
 

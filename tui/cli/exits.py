@@ -63,6 +63,6 @@ def wrap_for_stderr(line: str) -> str:
         return line
     if not 0 < columns < len(line):
         return line
-    from tui.cli.wrapping import wrap_words
+    from cluster.text.wrapping import wrap_words
 
     return "\n".join(wrap_words(line, columns, next_prefix="  "))

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import click
 
-from tui.cli.wrapping import wrap_words
+from cluster.text.wrapping import wrap_words
 
 FALLBACK_COLUMNS = 200  # without a terminal, wide enough that nothing is rewrapped
 _SECOND_COLUMN_WIDTH_MIN = 20  # with less room for the second column, it moves below the first

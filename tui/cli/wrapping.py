@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 
-from cluster.text.wrapping import wrap_words as wrap_words
+from cluster.text.wrapping import wrap_words
 
 COLUMNS_MAX = 100  # longer lines are hard to read, however wide the terminal is
 _LABEL_WIDTH_MAX = 20

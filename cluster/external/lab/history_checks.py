@@ -6,7 +6,6 @@ key-value store) is checked while it runs, and all others at the end of the run.
 
 from __future__ import annotations
 
-import textwrap
 from array import array
 from collections.abc import Sequence
 from typing import Protocol
@@ -25,6 +24,7 @@ from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import CitedOperation
+from cluster.text.wrapping import wrap_words
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
@@ -148,13 +148,13 @@ def _list_lost_values(anomaly: Anomaly) -> list[str]:
     values = ", ".join(map(str, anomaly.details.get("elements", ())))
     if anomaly.name != "lost" or len(values) <= _LOST_LINE_CHARS_MAX:
         return []
-    return textwrap.wrap(
+    return wrap_words(
         f"lost values: {values}",
         _LOST_LINE_CHARS_MAX,
-        initial_indent="  ",
-        subsequent_indent="    ",
-        max_lines=_LOST_LINES_MAX,
-        placeholder=" …",
+        first_prefix="  ",
+        next_prefix="    ",
+        split_long=True,
+        lines_max=_LOST_LINES_MAX,
     )
 
 

@@ -14,9 +14,11 @@ from collections.abc import Iterator, Sequence
 
 from rich.cells import cell_len
 
+from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_csv_cell
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from cluster.text.wrapping import wrap_words
 from scenarios.drill.report.comparison import (
     WEAK_PERCENT,
     Comparison,
@@ -29,7 +31,7 @@ from scenarios.drill.report.debrief.score_breakdown import explain_penalties
 from scenarios.drill.report.results import Result, ResultSet
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES
-from tui.cli.wrapping import output_width, wrap_words
+from tui.cli.wrapping import output_width
 
 CsvRow = dict[str, str | float | None]
 
@@ -111,12 +113,7 @@ def _format_table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> lis
 
 def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     cells = [[mask_controls(cell) for cell in row] for row in rows]
-    name_width, *widths = (max(map(cell_len, column)) for column in zip(*cells, strict=True))
-    return [
-        f"  {name}{' ' * (name_width - cell_len(name))}"
-        + "".join(f"  {cell:>{width}}" for cell, width in zip(rest, widths, strict=True))
-        for name, *rest in cells
-    ]
+    return align_columns(cells, "<>", indent="  ", width_of=cell_len)
 
 
 def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:

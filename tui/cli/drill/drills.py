@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
+from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.cli.incident.options import JSON_OPTION, print_result
@@ -235,11 +236,7 @@ def _format_table(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str]
                 due_text_by_slug.get(plan.slug, ""),
             )
         )
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    return [
-        "  ".join(f"{cell:{side}{width}}" for cell, side, width in zip(row, "<<>>><<", widths, strict=True)).rstrip()
-        for row in cells
-    ]
+    return align_columns(cells, "<<>>><<")
 
 
 def _format_day(at_s: float) -> str:

@@ -17,6 +17,7 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from cluster.text.plaintext import mask_controls
+from cluster.text.wrapping import wrap_words
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import current_pins, last_diagnosis
 from scenarios.drill.lab.faults import LAB
@@ -41,7 +42,7 @@ from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
-from tui.cli.wrapping import output_width, wrap_labelled, wrap_words
+from tui.cli.wrapping import output_width, wrap_labelled
 from tui.widgets.drawing.spans import join_names
 
 _PINS_SHOWN_MAX = 8  # pins are the log lines that the trainee attached as evidence

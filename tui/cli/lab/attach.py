@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.text.columns import align_columns
 from tui.cli.exits import GOOD
 
 
@@ -65,11 +66,8 @@ async def _stop_lab(run_dir: Path) -> int:
 async def _list_labs(labs: Sequence[Path]) -> list[str]:
     """Return one line per lab, with its number, status and name."""
     states = await asyncio.gather(*map(_fetch_status, labs))
-    width = max(map(len, states))
-    return [
-        f"{number:>3}  {text:<{width}}   {path.name}"
-        for number, (text, path) in enumerate(zip(states, labs, strict=True), 1)
-    ]
+    numbered = enumerate(zip(states, labs, strict=True), 1)
+    return align_columns([(f"{number:>3}", state, path.name) for number, (state, path) in numbered])
 
 
 async def _fetch_status(lab: Path) -> str:

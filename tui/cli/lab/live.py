@@ -18,12 +18,12 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
+from cluster.text.wrapping import wrap_words
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.share_options import reject_share, share_options
-from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
 
 if TYPE_CHECKING:

@@ -66,7 +66,7 @@ def format_lab_status(view: ClusterView) -> str:
     leader = find_running_leader(view) if view.has_user_nodes else state and state.node
     parts = [
         format_count(len(view.nodes), "node"),
-        f"{uptime}",
+        uptime,
         f"leader {view.name_of(leader)}" if leader else "no leader",
     ]
     parts.append(format_count(len(view.faults), "fault") if view.faults else "no faults")

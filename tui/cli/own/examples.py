@@ -15,6 +15,7 @@ import click
 import cluster
 from cluster.core.errors import UsageError
 from cluster.processes.rundir import absolute_path, require_utf8
+from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import JSON_OPTION, print_result
@@ -68,8 +69,7 @@ def command(directory: str | None, as_json: bool) -> int:
 
 
 def _print_list(as_json: bool) -> None:
-    width = max(len(example.name) for example in EXAMPLES)
-    lines = [f"{example.name:<{width}}  {example.description}" for example in EXAMPLES]
+    lines = align_columns([(example.name, example.description) for example in EXAMPLES])
     lines += ["", "To copy the examples and see how to run them: faultline examples DIR"]
     document = {"examples": [{"name": example.name, "description": example.description} for example in EXAMPLES]}
     print_result(document, lambda: "\n".join(lines), as_json=as_json)

@@ -7,6 +7,8 @@ from typing import Any
 
 import msgspec
 
+from cluster.text.columns import align_columns
+
 # Prints a progress line to standard error while a benchmark runs.
 Progress = Callable[[str], None]
 
@@ -69,12 +71,4 @@ def _nearest_rank_quantile(ordered: Sequence[float], fraction: float) -> float:
 
 def table(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     """Format a table with the first column aligned left and the others aligned right."""
-    widths = [max(len(row[column]) for row in (heading, *rows)) for column in range(len(heading))]
-    return ["  " + "  ".join(_pad_row(row, widths)) for row in (heading, *rows)]
-
-
-def _pad_row(row: Sequence[str], widths: Sequence[int]) -> list[str]:
-    return [
-        cell.ljust(width) if place == 0 else cell.rjust(width)
-        for place, (cell, width) in enumerate(zip(row, widths, strict=True))
-    ]
+    return align_columns([heading, *rows], "<>", indent="  ")

@@ -7,7 +7,6 @@ command for the fastest setting that had no false positives.
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -21,6 +20,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.supervisor.profiles import PROFILES, policy_of
 from cluster.telemetry.specs import LabSpec
+from cluster.text.wrapping import wrap_words
 from tui.option_types import DecimalNumber, Duration, TuningAssignment
 from tui.tools.bench.detect.plot import plot_tradeoff
 from tui.tools.bench.detect.sweep import SettingResult, fastest_without_false_positives, sweep_settings
@@ -114,7 +114,7 @@ def measure(
     timeouts_us = [rounds * round_us for rounds in TIMEOUT_ROUNDS]
     settings = Tuning.from_policy(policy)
     lines = [f"{nodes} simulated nodes, {format_exact_duration(duration_us)} per condition"]
-    lines += textwrap.wrap(f"Current settings: {settings.describe()}", 79, break_on_hyphens=False)
+    lines += wrap_words(f"Current settings: {settings.describe()}", 79)
     documents = []
     for condition in (known[name] for name in conditions):
         report_progress(f"simulating {_describe_condition(condition)}")
