@@ -105,7 +105,7 @@ def test_fold_does_not_mutate_the_previous_view() -> None:
     [
         (5, "0 ms before the window"),
         (100, "inside the window"),
-        (40_000_000, "39 ms after the window"),
+        (40_000_000, "40 ms after the window"),
         (3e9, "3.0 s after the window"),
     ],
 )
