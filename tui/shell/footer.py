@@ -200,7 +200,10 @@ def _wrap_line(text: str, width: int, rows_max: int) -> list[str]:
 def _menu_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     """Lay out a prompt that offers single-key choices, followed by its preview."""
     spans: list[Span] = [(f" {prompt.label}  ", "prompt")]
+    spacious = "   ".join(f"{key} {label}" for key, label in prompt.choices)
+    gap = "   " if len(spans[0][0]) + len(spacious) <= width else "  "
     for key, label in prompt.choices:
-        spans += [(key, "prompt+key"), (f" {label}   ", "prompt")]
+        spans += [(key, "prompt+key"), (f" {label}{gap}", "prompt")]
+    spans[-1] = (spans[-1][0].rstrip(), "prompt")
     spans.append((" " * max(0, width - sum(len(text) for text, _ in spans)), "prompt"))
     return [clip(tuple(spans), width), *_preview_rows(prompt.preview, width, height - 1)]

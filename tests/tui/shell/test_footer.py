@@ -19,6 +19,7 @@ from tui.modes.lab.panes.status import status_rows
 from tui.modes.lab.state import LabState
 from tui.shell.footer import action_at, key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState, hints
+from tui.widgets.drawing.spans import text_of
 
 
 def text(row: Row) -> str:
@@ -269,3 +270,9 @@ def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
     )
     told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]
     assert told == ["cut n1,n2 | n3,n4,n5", ui.mode_state(LabState).undo_description.text]
+
+
+def test_menu_narrows_its_gaps_to_fit():
+    prompt = Prompt("degrade", "n0:", "", choices=(("l", "loss"), ("t", "throttle")))
+    rows = [text_of(prompt_rows(prompt, width, 1)[0]) for width in (25, 24)]
+    assert rows == [" n0:  l loss   t throttle", " n0:  l loss  t throttle"]
