@@ -30,10 +30,11 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     # writes this field as "lease".
     fault_id: int = msgspec.field(default=0, name="lease")
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
+    corrupt: float = 0.0  # probability that one value in a message's body is altered
 
 
 # For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability.
-CHANCE_FIELDS = {"loss": "loss", "dup": "duplicate", "reorder": "reorder"}
+CHANCE_FIELDS = {"loss": "loss", "dup": "duplicate", "reorder": "reorder", "corrupt": "corrupt"}
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
@@ -144,6 +145,7 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
         bytes_per_s=min(first.bytes_per_s or second.bytes_per_s, second.bytes_per_s or first.bytes_per_s),
         fault_id=worse.fault_id,
         reject=first.reject or second.reject,
+        corrupt=_combined_chance(first.corrupt, second.corrupt),
     )
 
 

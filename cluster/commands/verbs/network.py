@@ -1,4 +1,4 @@
-"""The commands that inject network faults: partitions, latency, loss, duplication, reordering and bandwidth limits.
+"""The commands that inject network faults, such as partitions, latency, loss and bandwidth limits.
 
 A *link* is the one-way path from one node to another. In every command, `for_us` is the fault's duration. If it is 0,
 the fault lasts for `cluster.commands.model.FAULT_DEFAULT_US`.
@@ -452,6 +452,19 @@ VERBS = (
             narration="receivers must ignore stale messages that arrive late",
             choices=(Choice("degrade", "o", "reorder", "reorder {T} 20%"),),
         ),
+    ),
+    Verb(
+        verb="corrupt",
+        read=_parse_random_link_fault,
+        usage="corrupt T 5% · corrupt A>B 5%",
+        group="network",
+        lasts=True,
+        words=(ANY_TARGET,),
+        help="Alter one value in the body of this percentage of messages.",
+        undo="stop corrupting messages",
+        example="corrupt all 5%",
+        labs=(LabKind.MESSAGE_NODES,),
+        fault=FaultDisplay("≠", "#", "corruption", choices=(Choice("degrade", "c", "corrupt", "corrupt {T} 5%"),)),
     ),
     Verb(
         verb="throttle",

@@ -293,6 +293,11 @@ class UserNodeCheckers(Checkers):
             notes.append("no workload ran, so no client history was checked")
         if self._partitions.has_partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
+        if corrupted := self._traffic.count_effects("corrupt"):
+            notes.append(
+                f"messages corrupted: {corrupted}; "
+                "a system without checksums can fail because of this, even if it tolerates all other faults"
+            )
         invoked = self.stats.counts["invoke"]
         if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked):
             notes.append(

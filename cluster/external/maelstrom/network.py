@@ -1,8 +1,8 @@
 """The simulated network that carries messages between nodes, clients and built-in services.
 
-For example, a message from n1 to n2 travels over the `Link` from n1 to n2, whose faults may drop, delay or duplicate
-it. The message is *in flight* until its delay has passed, and is then delivered to the buffer of n2's `Inbox`. An
-operator can also *hold* a message, which postpones its delivery and that of all later messages on its link.
+For example, a message from n1 to n2 travels over the `Link` from n1 to n2, whose faults may drop, delay, copy or
+alter it. The message is *in flight* until its delay has passed, and is then delivered to the buffer of n2's `Inbox`.
+An operator can also *hold* a message, which postpones its delivery and that of all later messages on its link.
 
 A node that sends to a full inbox is *throttled*: its output is not read until the inbox has room again.
 
@@ -20,7 +20,10 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.external.maelstrom.corruption import corrupt
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.external.maelstrom.outbox import Clock
@@ -289,6 +292,8 @@ class Network:
         if not decision.delays_us:
             self._drop(message, link, "partition" if fault.cut else "loss")
             return
+        if fault.corrupt and self._rng.random() < fault.corrupt:
+            self._corrupt(message, link)
         base_us = self._sample_latency()
         copies = [message, *(self.duplicate(message) for _ in decision.delays_us[1:])]
         for copy, delay_us in zip(copies, decision.delays_us, strict=True):
@@ -297,6 +302,17 @@ class Network:
                 self._drop(copy, link, "throttle")
             else:
                 self._schedule(copy, link, base_us + wait_us + delay_us)
+
+    def _corrupt(self, message: Message, link: Link) -> None:
+        # A forwarded request looks to its receiver as if it came from the client, which adds no checksum, so no system
+        # could detect a change to it. The same holds for a service's response. An error's fields are Maelstrom's own.
+        source = self.inboxes.get(message.src)
+        if source is None or not source.is_node or message.type == "error":
+            return
+        if corrupted := corrupt(message.line, self._rng):
+            line, alteration = corrupted
+            link.effects["corrupt"] += 1
+            self.rewrite(message, replace(message, line=line), alteration)
 
     def duplicate(self, message: Message, *, is_manual: bool = False) -> Message:
         """Return a copy of a message. The copy already counts as queued, so the caller must schedule or deliver it."""

@@ -56,7 +56,7 @@ PROMISED = [
 
 def test_table_has_the_documented_verbs() -> None:
     assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
-    assert BY_STORED_NAME.keys() == {*PROMISED, "reject"}
+    assert BY_STORED_NAME.keys() == {*PROMISED, "reject", "corrupt"}
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.verb)

@@ -230,6 +230,17 @@ async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, ef
     assert ["fault #1" in each.text for each in list_warnings(await run.finish())] == [True] * is_idle
 
 
+@pytest.mark.parametrize("verb", ["corrupt", "dup"])
+async def test_report_notes_that_messages_were_corrupted(verb):
+    run = Run()
+    links = tuple(LinkTraffic("n0", peer, 9, 0, 0, 0, 0, 0, 0, 0, effects={verb: 2}) for peer in ("n1", "n2"))
+    run.checkers.handle_event(TrafficCounted(0, links=links))
+    notes = (await run.finish()).traffic.result.notes
+    assert [note.split(";")[0] for note in notes if "corrupt" in note] == ["messages corrupted: 4"] * (
+        verb == "corrupt"
+    )
+
+
 @pytest.mark.parametrize(
     ("error", "rest"),
     [

@@ -20,7 +20,7 @@ def test_every_choice_has_its_own_key_and_parses(dialect):
 
 
 @pytest.mark.parametrize(
-    ("lab", "keys"), [(LabKind.BUILT_IN, "dluot"), (LabKind.MESSAGE_NODES, "dluot"), (LabKind.SERVERS, "dt")]
+    ("lab", "keys"), [(LabKind.BUILT_IN, "dluot"), (LabKind.MESSAGE_NODES, "dluoct"), (LabKind.SERVERS, "dt")]
 )
 def test_degrade_menu_has_the_faults_of_the_lab(lab, keys):
     assert "".join(menu_choices("degrade", lab)) == keys
