@@ -110,7 +110,7 @@ def _check_resource_limits(spec: LabSpec) -> None:
     threads = THREADS_PER_NODE * spec.nodes + spec.clients
     if spec.user_nodes is not None:  # the router has four pipe ends and a log per node
         files = 24 + 6 * spec.nodes
-        threads = spec.nodes + 1
+        threads = spec.nodes + 2
     others = 6  # the UI process, this process and the zygote
     check_limits(f"a lab of {format_count(spec.nodes, 'node')}", files=files, processes=threads + others)
 

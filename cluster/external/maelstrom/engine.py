@@ -63,14 +63,14 @@ class Engine:
         unconfirmed_finish_request: The request id of the `finish` command while it waits for `confirm_finish`, or None.
     """
 
-    def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
+    def __init__(self, spec: RouterSpec, clock: Clock, outbox: Outbox, create_rng: Callable[[str], Rng]) -> None:
         """`create_rng` returns an independent random stream for each name."""
         options = spec.options
         self._nodes = frozenset(spec.nodes)
         self._latency_us = options.latency_us
         self._clock = clock
         self._rng = create_rng("commands")
-        self.outbox = Outbox(clock)
+        self.outbox = outbox
         self._services = create_services(create_rng("services"))
         self.network = Network(
             spec.nodes,

@@ -1,1 +1,1 @@
-"""The router process of `faultline own`, which connects the Maelstrom engine to the pipes of user-supplied nodes."""
+"""The router process: the main loop and the handling of processes, which all targets share, and the message router."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import array
 import fcntl
+import math
 import os
 import termios
 from collections import deque
@@ -96,6 +97,11 @@ def read_available(descriptor: int, bytes_max: int = READ_BYTES_MAX) -> bytes | 
         return os.read(descriptor, bytes_max)
     except BlockingIOError:
         return None
+
+
+def count_reads(descriptor: int) -> int:
+    """Return how many calls of `read_available` consume the data that is in a pipe now."""
+    return math.ceil(count_unread_bytes(descriptor) / READ_BYTES_MAX)
 
 
 def count_unread_bytes(descriptor: int) -> int:

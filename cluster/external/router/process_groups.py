@@ -40,13 +40,13 @@ class UsageMeter:
     """The CPU load and memory of process groups, as of the last call to `measure`."""
 
     def __init__(self) -> None:
-        self.measured_us: Micros = 0
+        self._measured_us: Micros = 0
         self._usage: dict[int, Usage] = {}
         self._cpu_percent: dict[int, float] = {}
 
     def measure(self, groups: Collection[int], now_us: Micros) -> None:
-        elapsed_us = max(1, now_us - self.measured_us)
-        self.measured_us = now_us
+        elapsed_us = max(1, now_us - self._measured_us)
+        self._measured_us = now_us
         usage = {group: measure_usage(processes) for group, processes in find_members(groups).items()}
         self._cpu_percent = {
             group: max(0.0, 100 * (usage[group].cpu_us - self._usage[group].cpu_us) / elapsed_us)

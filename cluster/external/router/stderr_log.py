@@ -1,16 +1,20 @@
-"""Saves the nodes' stderr to their log files, and also reports the lines as events, up to a rate limit."""
+"""Saves each program's stderr to its log file, and also reports the lines as events, up to a rate limit."""
 
 from __future__ import annotations
 
+import asyncio
 import os
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.router.pipes import count_reads, read_available
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
 LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
@@ -21,14 +25,22 @@ _BATCH_LINES_MAX = 500
 class StderrLog:
     """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID.
 
-    When a log first loses output, a warning goes to `outbox`.
+    The lines of the processes in `unreported` are only saved. When a log first loses output, a warning goes
+    to `outbox`.
     """
 
-    def __init__(self, directory: Path, outbox: Outbox, names: Mapping[NodeId, str] | None = None) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        outbox: Outbox,
+        names: Mapping[NodeId, str] | None = None,
+        unreported: Container[str] = (),
+    ) -> None:
         self._outbox = outbox
         self._truncated: set[NodeId] = set()
         self._directory = directory
         self._names = names or {}
+        self._unreported = unreported
         self._files: dict[NodeId, int] = {}
         self._partial: dict[NodeId, bytes] = {}
         self._lines: list[StderrLine] = []
@@ -42,6 +54,8 @@ class StderrLog:
             self._save(node, data)
         except OSError as error:  # a full disk must not end the run
             self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
+        if node in self._unreported:
+            return
         *lines, partial = (self._partial.pop(node, b"") + data).split(b"\n")
         if data:
             self._partial[node] = partial[: 4 * STDERR_CHARS_MAX]
@@ -85,3 +99,40 @@ class StderrLog:
         self._lines = []
         self._skipped = 0
         return events
+
+
+class OutputReader:
+    """Passes the output from the processes' pipes to `log`."""
+
+    def __init__(self, log: StderrLog) -> None:
+        self._log = log
+        self._open: dict[int, str] = {}  # pipe -> process
+        self._all_closed = asyncio.Event()
+        self._all_closed.set()
+
+    def watch(self, process: str, pipe: int) -> None:
+        """Read from `pipe` until its end, and then close it."""
+        self._open[pipe] = process
+        self._all_closed.clear()
+        asyncio.get_running_loop().add_reader(pipe, self._read, pipe)
+
+    def drain(self, process: str) -> None:
+        """Read what an exited process has left in its pipe."""
+        for pipe in [pipe for pipe, name in self._open.items() if name == process]:
+            for _ in range(count_reads(pipe) + 1):  # one more finds the end
+                self._read(pipe)
+
+    async def wait_until_closed(self, timeout_s: float) -> None:
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._all_closed.wait(), timeout_s)
+
+    def _read(self, pipe: int) -> None:
+        data = read_available(pipe) if pipe in self._open else None
+        if data is not None:
+            self._log.append(self._open[pipe], data, now_us())
+        if data == b"":
+            asyncio.get_running_loop().remove_reader(pipe)
+            os.close(pipe)
+            del self._open[pipe]
+            if not self._open:
+                self._all_closed.set()

@@ -29,12 +29,12 @@ from cluster.external.maelstrom.message import (
 )
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.maelstrom.workloads.base import Workload
+from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.pipes import NodePipes
 from cluster.external.server_file.model import Server
 from cluster.external.servers.adapter import Adapter
 from cluster.external.servers.etcd_client import EtcdClient
 from cluster.external.servers.kv_client import KvClient
-from cluster.external.servers.live_clock import LiveClock
 from cluster.external.servers.redis_client import RedisClient
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}

@@ -13,10 +13,10 @@ from typing import Final
 from cluster.core.types import SECOND
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.router.live_clock import LiveClock
 from cluster.external.server_file.model import LOOPBACK, Probe, Server
 from cluster.external.servers import probes
 from cluster.external.servers.listeners import find_external_listener
-from cluster.external.servers.live_clock import LiveClock
 from cluster.external.servers.roles import RoleTracker
 from cluster.telemetry.events import NodeReady
 from cluster.telemetry.specs import UserNodeOptions

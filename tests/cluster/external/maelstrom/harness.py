@@ -9,7 +9,7 @@ from cluster.core.types import MS, SECOND
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
-from cluster.external.maelstrom.outbox import Clock
+from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesLogged
@@ -38,7 +38,7 @@ class Harness:
         self.clock = Clock()
         self.clock.lab_us = self.clock.machine_us = SECOND
         spec = control.RouterSpec(options=self.options, nodes=self.names, clients=clients, seed=seed)
-        self.engine = Engine(spec, self.clock, lambda name: random.Random(f"{seed} {name}"))
+        self.engine = Engine(spec, self.clock, Outbox(self.clock), lambda name: random.Random(f"{seed} {name}"))
         self.nodes = {name: create_node() for name in self.names}
         self.not_reading = set()
         self.pipes = PipeState()

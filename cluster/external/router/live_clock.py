@@ -1,4 +1,4 @@
-"""A clock that also tracks whether the lab is frozen, for labs that run real servers such as etcd."""
+"""The router's clock, which also tracks whether the lab is frozen."""
 
 from __future__ import annotations
 
