@@ -7,10 +7,9 @@ from collections.abc import Hashable
 from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
+from tui.modes.own import view as own_view
 from tui.modes.own.panes.narrator import narrate
-from tui.modes.own.servers.panes.narrator import narrate as narrate_servers
-from tui.modes.own.servers.view import describe_server_state, find_server
-from tui.modes.own.view import display_state, find_leader, first_violation, traffic_of
+from tui.modes.own.view import display_state, find_leader, find_server, first_violation, traffic_of
 from tui.widgets.drawing.spans import count
 
 _STATE_DESCRIPTIONS = {"follower": "running", "leader": "the leader", "stale": "a stale leader", "dead": "down"}
@@ -32,7 +31,7 @@ def identify_state(view: ClusterView) -> Hashable:
 
 def describe_state(view: ClusterView) -> str:
     """Return the dashboard's one-sentence summary of the lab's state, as plain text."""
-    return spell_out_symbols(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
+    return spell_out_symbols(with_full_stop(narrate(view).text))
 
 
 def describe_status(view: ClusterView) -> list[str]:
@@ -51,7 +50,7 @@ def describe_nodes(view: ClusterView) -> list[str]:
 def describe_node(view: ClusterView, node: NodeId) -> str:
     if (server := find_server(view, node)) is not None:
         address = f", client address {server.client_address}" if server.client_address else ""
-        return f"{server.name} ({node}): {describe_server_state(view, node)}{address}."
+        return f"{server.name} ({node}): {own_view.describe_state(view, node)}{address}."
     state = display_state(view, node)
     counts = traffic_of(view, node)
     messages = f"{count(counts.sent, 'message')} sent, {counts.received} received, {counts.unread} unread"

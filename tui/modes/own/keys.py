@@ -1,7 +1,7 @@
-"""The keys and footer of the Live and Faults screens for user-supplied nodes.
+"""The keys and footer of the Live and Faults screens for message nodes and servers.
 
-Most keys are shared with the built-in lab, which runs faultline's own nodes. Only the keys that work with any node
-program are included. One additional key ends the run and performs the final checks.
+They are the keys of the built-in lab that work with any program, and one that runs the final checks. Servers also have
+`reject`, a partition that resets connections.
 """
 
 from __future__ import annotations
@@ -35,12 +35,30 @@ _DESCRIPTIONS = {
     "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
     "live": "Nodes, links, checks, stderr and events.",
 }
+# Help texts that replace those for message nodes, by action name.
+_SERVER_DESCRIPTIONS = {
+    "create-partition": "Partition the marked servers (default: a minority that includes the leader). "
+    "Their connections stall.",
+    "isolate": "Isolate the target from all other servers. Clients can still reach it.",
+    "degrade": "Add latency to the target's links, or throttle them.",
+    "restart": "Restart the target with the same command, ports and data directory.",
+    "freeze": "Freeze all servers and the workload. Press again to resume. "
+    "The servers' clocks keep running, so overdue timers fire on resume.",
+    "filter": "Filter events and server logs by text.",
+    "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
+    "live": "Servers, client addresses, links, checks, logs and events.",
+}
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS = (
     {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
+)
+_SERVER_FOOTER_GROUPS = (
+    {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
+    {**_FOOTER_GROUPS[1], "freeze": 6},
+    *_FOOTER_GROUPS[2:],
 )
 
 
@@ -66,8 +84,23 @@ ACTIONS = (
         keywords="finish, verdict",
     ),
 )
+SERVER_ACTIONS = (
+    *with_descriptions(ACTIONS, _SERVER_DESCRIPTIONS),
+    Action(
+        name="reject",
+        scope="lab-and-timeline",
+        keys=("P", "shift+p"),
+        key_label="P",
+        group="break",
+        label="Reject",
+        command="reject {sides}",
+        role="operator",
+        description="Partition the servers: reset open connections and refuse new ones. Shows a preview first.",
+        keywords="connection refused, firewall",
+    ),
+)
 
 
-def footer(ui: UiState) -> Footer:
+def footer(ui: UiState, kind: LabKind) -> Footer:
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
-    return Footer(_FOOTER_GROUPS, hidden, always_separated=True)
+    return Footer(_SERVER_FOOTER_GROUPS if kind is LabKind.SERVERS else _FOOTER_GROUPS, hidden, always_separated=True)

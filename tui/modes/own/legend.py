@@ -1,4 +1,4 @@
-"""The legends of the screens for user-supplied nodes."""
+"""The legends of the screens for message nodes and servers."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from cluster.commands.dialect import LabKind
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.lab.legend import REPLAY_SYMBOLS, fault_symbols
+from tui.modes.own.view import UNRESPONSIVE_GLYPH
 from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
@@ -15,8 +16,8 @@ _NODE_SYMBOLS = [
     node_symbol("follower", "running"),
     *(node_symbol(state) for state in ("paused", "dead", "starting")),
 ]
-_LAB_LEGENDS: dict[str, Legend] = {
-    "live": {
+_LIVE_LEGENDS: dict[LabKind, Legend] = {
+    LabKind.MESSAGE_NODES: {
         "Nodes": [
             *_NODE_SYMBOLS,
             Symbol("▸ •", "marked", "selected node, marked node", "> +"),
@@ -32,14 +33,32 @@ _LAB_LEGENDS: dict[str, Legend] = {
             Symbol("~", "warn", "degraded"),
             Symbol("‖3", "accent", "number of held messages", "=3"),
         ],
-        "Checker": [
-            Symbol("✓", "good", "passed so far", "y"),
-            Symbol("✗", "bad", "violated"),
-            Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
+    },
+    LabKind.SERVERS: {
+        "Servers": [
+            node_symbol("leader", "leader, according to its role probe"),
+            node_symbol("stale", "stale leader: still reports itself as the leader"),
+            node_symbol("follower", "follower, or a server that has no role probe"),
+            Symbol(UNRESPONSIVE_GLYPH, "warn", "no response to the role probe"),
+            *(node_symbol(state) for state in ("paused", "dead", "starting")),
+            Symbol("t3", "text", "term"),
+            Symbol("▸ •", "marked", "selected server, marked server", "> +"),
+            Symbol("A B", "side.a", "partition sides, largest first"),
+            Symbol("id", "text", "node ID, which commands accept as an alias"),
+            Symbol("pending", "text", "workload requests without a response"),
+        ],
+        "Links": [
+            Symbol("1.2k", "text", "bytes per second through the proxies"),
+            Symbol("╳", "bad", "partitioned"),
+            Symbol("~", "warn", "delayed or throttled"),
         ],
     },
-    "faults": {"Faults": fault_symbols(LabKind.MESSAGE_NODES)},
 }
+_CHECKER_SYMBOLS = [
+    Symbol("✓", "good", "passed so far", "y"),
+    Symbol("✗", "bad", "violated"),
+    Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
+]
 TIMELINE_LEGEND: Legend = {
     "Messages": [
         *(symbol for symbol in LEGENDS["timeline"]["Messages"] if symbol.glyph != "┄‖"),
@@ -51,6 +70,10 @@ TIMELINE_LEGEND: Legend = {
 }
 
 
-def legend(ui: UiState) -> Legend:
+def legend(ui: UiState, kind: LabKind) -> Legend:
     """Return the legend of the Live or Faults screen."""
-    return {**_LAB_LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else _LAB_LEGENDS[ui.screen]
+    if ui.screen == "faults":
+        sections: Legend = {"Faults": fault_symbols(kind)}
+    else:
+        sections = {**_LIVE_LEGENDS[kind], "Checker": _CHECKER_SYMBOLS}
+    return {**sections, "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else sections

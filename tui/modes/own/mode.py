@@ -1,6 +1,4 @@
-"""Registers the screens, panes and keys for user-supplied nodes: the user's own programs, run as a cluster.
-
-A *mode* is a dashboard feature with its own screens and keys. Its *controller* handles those keys.
+"""Registers the screens, panes and keys for message nodes and servers.
 
 Each mode here extends a built-in mode and inherits its `name`. `Context.controller_for_class` looks up modes by name,
 so code that requests the built-in mode's controller gets the controller of the subclass.
@@ -9,9 +7,10 @@ so code that requests the built-in mode's controller gets the controller of the 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
-from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS
+from cluster.commands.dialect import LabKind
+from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
@@ -23,13 +22,15 @@ from tui.state import UiState
 if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
-    from tui.modes.own.controller import UserNodeController
+    from tui.modes.own.controller import ServersController, UserNodeController
     from tui.modes.own.timeline.controller import UserNodeTimelineController
 
 
 class UserNodeMode(LabMode):
     """The Live and Faults screens of a live or replayed lab of user-supplied nodes."""
 
+    kind: ClassVar[LabKind] = LabKind.MESSAGE_NODES
+    verbs = MESSAGE_NODE_VERBS
     screens = {"live": "tui.modes.own.screens.live:UserNodeLiveScreen", "faults": LabMode.screens["faults"]}
     animated_panes = frozenset()
     matrix_panes = frozenset({"links"})
@@ -52,12 +53,30 @@ class UserNodeMode(LabMode):
         return UserNodeController(context)
 
     def footer(self, ui: UiState) -> Footer:
-        return keys.footer(ui)
+        return keys.footer(ui, self.kind)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend
 
-        return ModeHelp(legend(ui), lists_commands=not ui.observer, commands=MESSAGE_NODE_VERBS)
+        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs)
+
+
+class ServersMode(UserNodeMode):
+    """The same screens for a lab of servers."""
+
+    kind = LabKind.SERVERS
+    verbs = SERVER_VERBS
+    screens = {
+        "live": "tui.modes.own.screens.servers:ServersLiveScreen",
+        "faults": "tui.modes.own.screens.servers:ServersFaultsScreen",
+    }
+    overlays = {"inspect": "tui.modes.own.screens.servers:ServerInspectorScreen"}
+    actions = keys.SERVER_ACTIONS
+
+    def create_controller(self, context: Context) -> ServersController:
+        from tui.modes.own.controller import ServersController
+
+        return ServersController(context)
 
 
 class UserNodeTimelineMode(DebuggerMode):

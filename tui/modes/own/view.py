@@ -1,7 +1,4 @@
-"""Derives each node's role and the run's verdict for `faultline own`, which runs the user's programs as nodes.
-
-The input is a `ClusterView`, the dashboard's snapshot of the cluster's state.
-"""
+"""Derives the state of each node or server, and the run's verdict, from the cluster view."""
 
 from __future__ import annotations
 
@@ -11,9 +8,13 @@ from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.servers import UNRESPONSIVE, ServerInfo
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 
+UNRESPONSIVE_GLYPH = "?"
+# Maps a program's name to its client protocol. It is used if the server's definition has no `client` URL.
+_PROTOCOL_BY_PROGRAM = {"etcd": "etcd", "redis-server": "redis", "valkey-server": "redis"}
 _DISPLAY_STATE_BY_PROCESS_STATE = {"down": "dead", "paused": "paused", "starting": "starting"}
 
 
@@ -25,8 +26,16 @@ class VerdictText(NamedTuple):
     style: str
 
 
+def node_noun(view: ClusterView) -> str:
+    return "server" if view.servers else "node"
+
+
+def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
+    return next((server for server in view.servers if server.node == node), None)
+
+
 def find_leader(view: ClusterView) -> NodeId | None:
-    """Return the leader as inferred from the nodes' messages, or None. A paused or crashed node does not count."""
+    """Return the leader, or None. A paused or crashed node does not count."""
     if not view.frozen:
         return find_running_leader(view)
     # A freeze pauses every process, but the node that led before it still counts as the leader.
@@ -34,14 +43,33 @@ def find_leader(view: ClusterView) -> NodeId | None:
 
 
 def display_state(view: ClusterView, node: NodeId) -> str:
-    """Return how to show a node: "dead", "paused", "starting", "leader", "stale" (a deposed leader) or "follower"."""
+    """Return "dead", "paused", "starting", `UNRESPONSIVE`, "leader", "stale" (a deposed leader) or "follower"."""
     process = view.nodes[node].process
     if process in _DISPLAY_STATE_BY_PROCESS_STATE and not (process == "paused" and view.frozen):
         return _DISPLAY_STATE_BY_PROCESS_STATE[process]
+    if traffic_of(view, node).role == UNRESPONSIVE:
+        return UNRESPONSIVE
     if node == find_leader(view):
         return "leader"
     # A running node that is not known to lead is shown as a follower.
     return "stale" if node in view.traffic.counts.stale_leaders else "follower"
+
+
+def names_in_state(view: ClusterView, *states: str) -> list[str]:
+    """Return the names of the nodes whose `display_state` is one of `states`."""
+    return [view.name_of(node) for node in view.nodes if display_state(view, node) in states]
+
+
+def describe_state(view: ClusterView, node: NodeId) -> str:
+    """Name a node's state, with its term if that is known: `leader t3`."""
+    state = display_state(view, node)
+    traffic = traffic_of(view, node)
+    if state == "follower" and not traffic.role:
+        return "throttled" if traffic.is_throttled else "up"
+    term = traffic.term if view.servers else last_term_as_leader(view, node)
+    if state in ("leader", "stale", "follower") and term:
+        return f"{state} t{term}"
+    return "down" if state == "dead" else state
 
 
 def last_term_as_leader(view: ClusterView, node: NodeId) -> int:
@@ -52,6 +80,17 @@ def last_term_as_leader(view: ClusterView, node: NodeId) -> int:
 
 def traffic_of(view: ClusterView, node: NodeId) -> NodeTraffic:
     return next((each for each in view.traffic.counts.nodes if each.node == node), NodeTraffic(node))
+
+
+def format_connect_command(server: ServerInfo) -> str:
+    """Return a shell command that connects to a server, or "" if its protocol is unknown."""
+    program = server.command.partition(" ")[0].rpartition("/")[2]
+    protocol = server.client.partition("://")[0] if "://" in server.client else _PROTOCOL_BY_PROGRAM.get(program)
+    if protocol is None or not server.client_address:
+        return ""
+    if protocol == "etcd":
+        return f"etcdctl --endpoints={server.client_address} put greeting hello"
+    return f"redis-cli -p {server.client_address.rpartition(':')[2]}"
 
 
 def first_violation(view: ClusterView) -> CheckStatusChanged | None:

@@ -22,10 +22,9 @@ from tui.app import FaultlineApp
 from tui.cli.lab.announcer import Announcer
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.faults import journal
-from tui.modes.own.mode import UserNodeTimelineMode
-from tui.modes.own.servers.mode import ServersMode
-from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
-from tui.modes.own.servers.panes import inspector, links, narrator, table
+from tui.modes.own.mode import ServersMode, UserNodeTimelineMode
+from tui.modes.own.panes import inspector, links, narrator, nodes
+from tui.modes.own.server_names import with_server_names, with_server_names_in_chapters
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
 from tui.shell.help_entries import help_entries
@@ -57,14 +56,14 @@ async def dashboard(view, size=(120, 36)):
 
 
 def test_table_shows_roles_terms_and_client_addresses():
-    rows = table.rows(split_brain().view, UI, 78, 10)
+    rows = nodes.rows(split_brain().view, UI, 78, 10)
     assert line_with(rows, "etcd1").split()[:7] == ["▸", "etcd1", "◆", "stale", "t2", "127.0.0.1:15001", "n1"]
     assert line_with(rows, "etcd2").split()[:5] == ["etcd2", "★", "leader", "t3", "127.0.0.1:15002"]
     assert line_with(rows, "etcd3").split()[:4] == ["etcd3", "?", "unresponsive", "127.0.0.1:15003"]
 
 
 def test_long_names_do_not_displace_the_address_in_a_narrow_table():
-    rows = table.rows(sample_servers(9, "x" * 24).view, UI, 58, 10)
+    rows = nodes.rows(sample_servers(9, "x" * 24).view, UI, 58, 10)
     assert line_with(rows, "127.0.0.1:15009").split()[0].endswith("x9")
 
 

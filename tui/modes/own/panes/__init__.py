@@ -1,4 +1,1 @@
-"""The panes for user-supplied nodes.
-
-They show only what is observed by the router, which relays the nodes' messages. Node output is untrusted text.
-"""
+"""The panes for message nodes and servers. They show only what the router observes. Node output is untrusted."""

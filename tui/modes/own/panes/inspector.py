@@ -1,36 +1,63 @@
-"""The inspector overlay: the counters of the selected node, and its newest stderr lines."""
+"""The inspector overlay: facts about the selected node or server, and its newest log lines."""
 
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
-from tui.modes.own.panes.nodes import describe_state, format_latency, format_memory
+from tui.modes.own.panes.nodes import format_latency, format_memory
 from tui.modes.own.panes.stderr import line_rows
-from tui.modes.own.view import traffic_of
+from tui.modes.own.view import describe_state, find_server, format_connect_command, traffic_of
+from tui.shell.privacy import redact_paths
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, wrap_to_rows
 
-LOG_LINES_SHOWN = 50
+_LOG_LINES_SHOWN = 50
+_LINES_PER_FACT_MAX = 12
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     name = ui.mode_state(LabState).selected_node
     if view.lab is None or name not in view.nodes:
         return []
-    node = view.nodes[name]
-    traffic = traffic_of(view, name)
-    facts = {
-        "state": describe_state(view, name) + (f" ({node.reason})" if node.reason else ""),
-        "process": f"PID {node.pid or '–'}, {count(max(0, node.epoch - 1), 'restart')}",
-        "resources": f"CPU {traffic.cpu_percent:.0f}%, memory {format_memory(traffic.memory_bytes)}",
-        "messages": f"{format_number(traffic.sent)} sent, {format_number(traffic.received)} received",
-        "unread input": count(traffic.unread, "line")
-        + (f", the oldest for {duration(traffic.unread_age_us)}" if traffic.unread else ""),
-        "requests": f"{traffic.pending} pending, {count(traffic.unsolicited, 'unsolicited response')}",
-        "round trip": format_latency(traffic.round_trip_us) if traffic.round_trip_us else "not measured",
-        "full log": f"{name}.log" if ui.presenting else f"{view.lab.log_dir}/{name}.log",
-    }
-    lines = [row for label, text in facts.items() for row in wrap_to_rows(text, width, "text", f" {label:<14}")]
-    for line in view.traffic.stderr.get(name, ())[-LOG_LINES_SHOWN:]:
+    log = f"{view.name_of(name)}.log"
+    facts = [*_list_facts(view, ui, name), ("full log", log if ui.presenting else f"{view.lab.log_dir}/{log}")]
+    label_width = max(len(label) for label, _ in facts) + 2
+    lines = [
+        row
+        for label, text in facts
+        if text
+        for row in wrap_to_rows(text, width, "text", f" {label:<{label_width}}", lines_max=_LINES_PER_FACT_MAX)
+    ]
+    for line in view.traffic.stderr.get(name, ())[-_LOG_LINES_SHOWN:]:
         lines += line_rows(line, view.lab.at_us, width)
     return fit(lines, width, height, ascii=ui.ascii)
+
+
+def _list_facts(view: ClusterView, ui: UiState, name: str) -> list[tuple[str, str]]:
+    node = view.nodes[name]
+    traffic = traffic_of(view, name)
+    state = describe_state(view, name) + (f" ({node.reason})" if node.reason else "")
+    process = f"PID {node.pid or '–'}, {count(max(0, node.epoch - 1), 'restart')}"
+    resources = f"CPU {traffic.cpu_percent:.0f}%, memory {format_memory(traffic.memory_bytes)}"
+    if (server := find_server(view, name)) is not None:
+        return [
+            ("state", state),
+            ("connect", format_connect_command(server)),
+            *(
+                ("port", f"{port.name} {port.address}" + (f", proxy {port.proxy_address}" if port.proxy_port else ""))
+                for port in server.ports
+            ),
+            ("process", f"{name}, {process}"),
+            ("resources", resources),
+            ("command", redact_paths(server.command) if ui.presenting else server.command),
+        ]
+    oldest = f", the oldest for {duration(traffic.unread_age_us)}" if traffic.unread else ""
+    return [
+        ("state", state),
+        ("process", process),
+        ("resources", resources),
+        ("messages", f"{format_number(traffic.sent)} sent, {format_number(traffic.received)} received"),
+        ("unread input", count(traffic.unread, "line") + oldest),
+        ("requests", f"{traffic.pending} pending, {count(traffic.unsolicited, 'unsolicited response')}"),
+        ("round trip", format_latency(traffic.round_trip_us) if traffic.round_trip_us else "not measured"),
+    ]

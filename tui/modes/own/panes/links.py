@@ -1,7 +1,7 @@
-"""The LINKS pane: the message rate and faults of each link, then the message types.
+"""The LINKS pane: the rate and faults of each link, then the message types. Rates of servers are in bytes.
 
 A *link* is one direction of traffic between two endpoints, such as n1 → n2. The pane draws the links as a matrix if
-there is room. Otherwise it lists them, starting with the links on which messages are held back or dropped.
+there is room. Otherwise it lists them, starting with the most disturbed ones.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from tui.modes.lab.connectivity import faulty_links
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_number
 
-_NAME_WIDTH = 9
 _COLUMN_WIDTH_MIN = 6
-_COLUMN_WIDTH_MAX = 9
+_BYTE_COLUMNS_WIDTH = 17  # of a list of links between servers
+_UNITS = ("", "k", "M", "G", "T")
 _TYPE_WIDTH = 24
 _TYPE_TABLE_LINES_MIN = 4
 
@@ -26,16 +26,30 @@ _TYPE_TABLE_LINES_MIN = 4
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     counts = view.traffic.counts
     if not counts.links:
-        return fit([((" no messages yet", "dim"),)], width, height)
+        text = " no traffic through a proxy yet" if view.servers else " no messages yet"
+        return fit([((text, "dim"),)], width, height)
     others = {end for link in counts.links for end in (link.source, link.target)} - view.nodes.keys()
     ends = [*sorted_by_number(view.nodes), *sorted(others)]
-    cells = min(_COLUMN_WIDTH_MAX, (width - _NAME_WIDTH) // len(ends))
-    if cells >= _COLUMN_WIDTH_MIN and len(ends) < height:
-        lines = _matrix_rows(view, ends, cells)
+    name_width = max(len(view.name_of(end)) for end in ends) if view.servers else 8
+    column_width = min(11 if view.servers else 9, (width - name_width - 2) // len(ends))
+    if column_width >= _COLUMN_WIDTH_MIN and len(ends) < height:
+        lines = _matrix_rows(view, ends, name_width, column_width)
+    elif view.servers:
+        lines = _byte_list_rows(view, min(2 * name_width + 4, max(1, width - _BYTE_COLUMNS_WIDTH)), height)
     else:
-        lines = _list_rows(view, max(2, height - 1))
-    types = sorted(counts.types, key=lambda each: (-each.sent_per_s, -each.sent))
-    return fit([*lines, *_type_rows(types, height - len(lines))], width, height, ascii=ui.ascii)
+        lines = _message_list_rows(view, max(2, height - 1))
+    if counts.types:
+        types = sorted(counts.types, key=lambda each: (-each.sent_per_s, -each.sent))
+        lines += _type_rows(types, height - len(lines))
+    return fit(lines, width, height, ascii=ui.ascii)
+
+
+def format_bytes(size_bytes: float) -> str:
+    """Format a size in at most four characters, with a decimal prefix: `870`, `1.2k`, `34M`."""
+    power = sum(size_bytes >= 999.5 * 1000**smaller for smaller in range(len(_UNITS) - 1))
+    scaled = size_bytes / 1000**power
+    decimals = 1 if power and scaled < 9.95 else 0
+    return f"{scaled:.{decimals}f}{_UNITS[power]}"
 
 
 def format_rate(per_s: float) -> str:
@@ -44,42 +58,71 @@ def format_rate(per_s: float) -> str:
     return "<1" if 0 < per_s < 1 else f"{per_s:.0f}"
 
 
-def _describe_link(link: LinkTraffic | None, fault: LinkFault | None) -> Span:
-    """Return a link's fault glyph, if any, and its message rate. If messages are held, show their number instead."""
+def _describe_link(view: ClusterView, link: LinkTraffic | None, fault: LinkFault | None) -> Span:
+    """Return a link's fault glyph, if any, and its rate. If messages are held, show their number instead."""
     if link is not None and link.held:
         return f"‖{link.held}", "accent"
-    rate = format_rate(link.sent_per_s) if link is not None and link.sent_per_s else ""
+    if view.servers:
+        rate = format_bytes(link.bytes_per_s) if link is not None and link.bytes_per_s else ""
+    else:
+        rate = format_rate(link.sent_per_s) if link is not None and link.sent_per_s else ""
     if fault is not None and fault.cut:
-        return f"╳{rate}", "bad"
-    if link is not None and link.dropped_per_s:
+        return "╳" if view.servers else f"╳{rate}", "bad"
+    if link is not None and link.dropped_per_s and not view.servers:
         return f"∴{rate}", "warn"
     if fault is not None:
         return f"~{rate}", "warn"
     return (rate, "text") if rate else ("·", "dim")
 
 
-def _matrix_rows(view: ClusterView, endpoints: Sequence[str], column_width: int) -> list[Row]:
+def _shorten(name: str, width: int) -> str:
+    """Shorten a name, but keep its last character, which is usually the instance's number."""
+    return name if len(name) <= width else f"{name[: width - 2]}…{name[-1]}"
+
+
+def _matrix_rows(view: ClusterView, endpoints: Sequence[str], name_width: int, column_width: int) -> list[Row]:
     links = {(link.source, link.target): link for link in view.traffic.counts.links}
     faults = faulty_links(view)
-    lines: list[Row] = [
-        ((" " * _NAME_WIDTH + "".join(end[: column_width - 1].rjust(column_width) for end in endpoints), "axis"),)
-    ]
+    headings = "".join(_shorten(view.name_of(end), column_width - 1).rjust(column_width) for end in endpoints)
+    lines: list[Row] = [((" " * (name_width + 1) + headings, "axis"),)]
     for source in endpoints:
-        row = [_describe_link(links.get((source, target)), faults.get((source, target))) for target in endpoints]
+        row = [_describe_link(view, links.get((source, to)), faults.get((source, to))) for to in endpoints]
+        label = f" {view.name_of(source):<{name_width}}"
+        lines.append(((label, "axis"), *((text.rjust(column_width), style) for text, style in row)))
+    return lines
+
+
+def _byte_list_rows(view: ClusterView, label_width: int, height: int) -> list[Row]:
+    faults = faulty_links(view)
+    links = sorted(
+        view.traffic.counts.links, key=lambda link: ((link.source, link.target) not in faults, -link.sent_bytes)
+    )
+    shown = links[: max(1, height - 1)]
+    title = f" {len(shown)} of {len(links)} links"
+    lines: list[Row] = [((f"{title:<{label_width}}{'bytes/s':>9}{'total':>8}", "axis"),)]
+    for link in shown:
+        rate, style = _describe_link(view, link, faults.get((link.source, link.target)))
+        source, target = (
+            _shorten(view.name_of(end), max(3, label_width // 2 - 2)) for end in (link.source, link.target)
+        )
         lines.append(
-            ((f" {source}".ljust(_NAME_WIDTH), "axis"), *((text.rjust(column_width), style) for text, style in row))
+            (
+                (f" {source} → {target}".ljust(label_width), "text"),
+                (rate.rjust(9), style),
+                (f"{format_bytes(link.sent_bytes):>8}", "dim"),
+            )
         )
     return lines
 
 
-def _list_rows(view: ClusterView, height: int) -> list[Row]:
+def _message_list_rows(view: ClusterView, height: int) -> list[Row]:
     faults = faulty_links(view)
     links = sorted(view.traffic.counts.links, key=lambda link: (-link.held, -link.dropped_per_s, -link.sent_per_s))
     shown = links[: height - 1]
     title = f" {len(shown)} of {len(links)} links"
     lines: list[Row] = [((f"{title:<19}{'rate':>7}{'sent':>11}{'dropped':>10}", "axis"),)]
     for link in shown:
-        rate, style = _describe_link(link, faults.get((link.source, link.target)))
+        rate, style = _describe_link(view, link, faults.get((link.source, link.target)))
         lines.append(
             (
                 (f" {link.source} → {link.target}".ljust(19), "text"),

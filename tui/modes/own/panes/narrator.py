@@ -1,50 +1,53 @@
-"""The narrator: two rows below the panes, with the most important fact about the run and a hint on what to do next."""
+"""The narrator: two rows below the panes, with the most important fact about the run and a suggestion of what to do.
+
+For example: "Down: n2." and "Select n2 and press r to restart it."
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.telemetry import traffic
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
-from tui.modes.own.panes.narration import (
-    Narration,
-    narrate_down_nodes,
-    narrate_run_error,
-    narrate_shutdown,
-    narrate_verdict,
-    narration_rows,
-)
 from tui.modes.own.panes.nodes import UNREAD_WARNING_US
-from tui.modes.own.view import find_leader
+from tui.modes.own.view import describe_verdict, find_leader, format_connect_command, names_in_state, node_noun
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, duration, format_number, join_names
+from tui.widgets.drawing.spans import count, duration, fit, format_number, join_names
+from tui.widgets.narration import wrap_narration
 
 _TIMELINE_HINT = "Press 4 to trace the messages."
 
 
+class Narration(NamedTuple):
+    """A fact about the run, and a suggestion. Observers do not see the suggestion if it `is_command`."""
+
+    text: str
+    style: str
+    suggestion: str = ""
+    is_command: bool = True
+
+
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    return narration_rows(narrate(view), ui, width, height)
+    """Return the narration. The suggestion has its own row, so that a long text cannot displace it."""
+    narration = narrate(view)
+    if not narration.suggestion or (narration.is_command and ui.observer):
+        return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
+    fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)
+    return fit([*fact, ((f" {narration.suggestion}", "text"),)], width, height, ascii=ui.ascii)
 
 
 def narrate(view: ClusterView) -> Narration:
     """Return the narration of the first rule in `_RULES` that applies."""
-    return next(filter(None, (rule(view) for rule in _RULES)))
+    narration = next(filter(None, (rule(view) for rule in _RULES)))
+    return narration._replace(text=name_servers(view, narration.text))
 
 
-def _narrate_verdict(view: ClusterView) -> Narration | None:
-    if down := _nodes_in_state(view, "down"):
-        step = f"Select {down[0]} to read its stderr, and press r to restart it."
-    else:
-        step = f"{_TIMELINE_HINT} Press C to end the run and see the evidence."
-    return narrate_verdict(view, suggestion_during_run=step, suggestion_after_run=f"{_TIMELINE_HINT} Press q to quit.")
-
-
-def _narrate_start(view: ClusterView) -> Narration | None:
-    if view.traffic.phase != traffic.PHASE_STARTING:
-        return None
-    waiting = join_names(_nodes_in_state(view, "starting")) or "the nodes"
-    return Narration(f"Waiting for {waiting} to acknowledge init.", "dim")
+def _narrate_run_error(view: ClusterView) -> Narration | None:
+    return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
 
 
 def _narrate_freeze(view: ClusterView) -> Narration | None:
@@ -52,9 +55,38 @@ def _narrate_freeze(view: ClusterView) -> Narration | None:
         return None
     stopped_at = view.traffic.interception.stopped_at
     where = f" at a breakpoint, before m{stopped_at}" if stopped_at else ""
-    text = f"The lab is frozen{where}. On resume, overdue node timers fire immediately."
+    text = f"The lab is frozen{where}. On resume, overdue {node_noun(view)} timers fire immediately."
+    step = "" if view.servers else " To step, press 4, then s."
     remove = " Type :break off to remove breakpoints." if stopped_at else ""
-    return Narration(text, "warn", f"Press f to resume. To step, press 4, then s.{remove}")
+    return Narration(text, "warn", f"Press f to resume.{step}{remove}")
+
+
+def _narrate_verdict(view: ClusterView) -> Narration | None:
+    verdict = describe_verdict(view)
+    if not verdict.label:
+        return None
+    is_running = view.traffic.phase == traffic.PHASE_RUNNING
+    timeline = "" if view.servers else f"{_TIMELINE_HINT} "
+    if not is_running:
+        step = "Press tab to reach the CHECKER pane, or q to quit." if view.servers else f"{timeline}Press q to quit."
+    elif down := names_in_state(view, "dead"):
+        step = f"Select {down[0]} to read its {'log' if view.servers else 'stderr'}, and press r to restart it."
+    else:
+        step = f"{timeline}Press C to end the run and see the evidence."
+    return Narration(f"{verdict.label}: {verdict.reason}", verdict.style, step, is_command=is_running)
+
+
+def _narrate_phase(view: ClusterView) -> Narration | None:
+    if view.closed:
+        return Narration(f"The lab has stopped: {view.closed}.", "dim")
+    if view.traffic.phase == traffic.PHASE_FINISHING:
+        return Narration("All faults are healed. The final reads and checks are running.", "accent")
+    if view.traffic.phase != traffic.PHASE_STARTING:
+        return None
+    starting = join_names(names_in_state(view, "starting"))
+    if not view.servers:
+        return Narration(f"Waiting for {starting or 'the nodes'} to acknowledge init.", "dim")
+    return Narration(f"Waiting for {starting} to become ready." if starting else "Waiting for a leader.", "dim")
 
 
 def _narrate_held_messages(view: ClusterView) -> Narration | None:
@@ -64,9 +96,16 @@ def _narrate_held_messages(view: ClusterView) -> Narration | None:
     return Narration(text, "accent", "Press 4 to deliver, drop or edit them, or type :hold off to deliver all.")
 
 
+def _narrate_down_nodes(view: ClusterView) -> Narration | None:
+    down = names_in_state(view, "dead")
+    if not down:
+        return None
+    return Narration(f"Down: {join_names(down)}.", "warn", f"Select {down[0]} and press r to restart it.")
+
+
 def _narrate_unread_input(view: ClusterView) -> Narration | None:
     for node in view.traffic.counts.nodes:
-        if node.unread_age_us >= UNREAD_WARNING_US and node.node in _nodes_in_state(view, "up"):
+        if node.unread_age_us >= UNREAD_WARNING_US and node.node in names_in_state(view, "leader", "stale", "follower"):
             waiting = f"{count(node.unread, 'line')} unread for {duration(node.unread_age_us)}"
             suggestion = f"Select {node.node} to read its stderr."
             return Narration(f"{node.node} is not reading stdin: {waiting}.", "warn", suggestion, is_command=False)
@@ -78,7 +117,9 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
         return None
     fault = view.faults[max(view.faults)].fault
     text = f"Active fault: {display_command(fault.text)}."
-    if stale := [node for node in view.traffic.counts.stale_leaders if node in _nodes_in_state(view, "up")]:
+    if view.servers:
+        return Narration(text + _describe_roles(view), "warn", "Press H to heal.")
+    if stale := names_in_state(view, "stale"):
         text += f" Stale leader: {join_names(stale)}."
     if dropped := view.traffic.counts.drops_by_fault.get(fault.id):
         text += f" Messages dropped: {format_number(dropped)}."
@@ -87,31 +128,48 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
     return Narration(text, "warn", "Press H to heal, or 4 to trace the messages.")
 
 
+def _describe_roles(view: ClusterView) -> str:
+    if not any(server.has_role for server in view.servers):
+        leader = find_leader(view)
+        return "" if leader is None else f" {leader} is the leader."
+    match names_in_state(view, "leader", "stale"):
+        case []:
+            text = " No server reports itself as the leader."
+        case [leader]:
+            text = f" {leader} is the leader."
+        case leaders:
+            text = f" Several leaders at once: {join_names(leaders)}."
+    unresponsive = names_in_state(view, UNRESPONSIVE)
+    return f"{text} Unresponsive: {join_names(unresponsive)}." if unresponsive else text
+
+
 def _narrate_normal_operation(view: ClusterView) -> Narration:
-    if view.ops is not None and not view.ops.rate:
-        return Narration("The workload is off.", "dim", "Press w to start it.")
+    text = f"No active faults.{_describe_roles(view)}"
+    has_workload = view.lab is not None and bool(view.lab.workload)
+    if has_workload and view.ops is not None and not view.ops.rate:
+        return Narration(f"{text} The workload is off.", "dim", "Press w to start it.")
     if view.ops is not None and view.ops.failed + view.ops.unknown and not view.ops.ok:
-        return Narration("No operation has succeeded yet.", "warn", _TIMELINE_HINT, is_command=False)
-    leader = find_leader(view)
-    text = "No active faults." + (f" {leader} is the leader." if leader is not None else "")
+        advice = "Check the `client` setting in the server file." if view.servers else _TIMELINE_HINT
+        return Narration("No operation has succeeded yet.", "warn", advice, is_command=False)
+    style = "warn" if view.servers and names_in_state(view, "stale", UNRESPONSIVE) else "good"
     if view.faults_total:
-        return Narration(text, "good", "Press C to run the final checks, or inject another fault.")
-    return Narration(text, "good", "Press p and enter to partition the network, or x to crash the selected node.")
-
-
-def _nodes_in_state(view: ClusterView, state: str) -> list[str]:
-    return [name for name, node in view.nodes.items() if node.process == state]
+        return Narration(text, style, "Press C to run the final checks, or inject another fault.")
+    leader = find_leader(view)
+    commands = (format_connect_command(server) for server in view.servers if leader in (None, server.node))
+    if command := next(filter(None, commands), ""):
+        return Narration(text, style, f"To connect: {command}")
+    suggestion = f"Press p and enter to partition the network, or x to crash the selected {node_noun(view)}."
+    return Narration(text, style, suggestion)
 
 
 # Most important first. A rule returns None if it does not apply.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    narrate_run_error,
+    _narrate_run_error,
     _narrate_freeze,
     _narrate_verdict,
-    narrate_shutdown,
-    _narrate_start,
+    _narrate_phase,
     _narrate_held_messages,
-    lambda view: narrate_down_nodes(_nodes_in_state(view, "down")),
+    _narrate_down_nodes,
     _narrate_unread_input,
     _narrate_active_fault,
     _narrate_normal_operation,

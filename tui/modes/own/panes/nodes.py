@@ -1,8 +1,4 @@
-"""The NODES pane of `faultline own`, which runs the user's own programs as the nodes of a cluster.
-
-It shows each node's process, role, resource usage, unread input and pending requests. The role is inferred from the
-messages between the nodes.
-"""
+"""The NODES or SERVERS pane: each one's role and resource usage, and its queues or its client address."""
 
 from __future__ import annotations
 
@@ -10,22 +6,21 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
-from tui.modes.own.view import display_state, last_term_as_leader, traffic_of
+from tui.modes.own.view import UNRESPONSIVE_GLYPH, describe_state, display_state, find_server, node_noun, traffic_of
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
 
 # Input that has been unread for this long means that the node is not reading.
 UNREAD_WARNING_US: Micros = SECOND // 2
-_FIXED_WIDTH = 23  # the cursor, the node's name, its side of a network partition, and its state
-_STATE_WIDTH = 12
-# Maps node states to their display names. Other states are shown unchanged.
-_STATE_NAMES = {"follower": "up", "dead": "down"}
+_SYMBOLS_WIDTH = 7  # the cursor, the mark, the side of a partition and the state's glyph
+_ADDRESS_WIDTH = 15
 
 
 class Column(NamedTuple):
@@ -54,7 +49,7 @@ def _format_if_running(node: NodeView, value: object) -> Span:
     return (str(value), "text") if value and node.process != "down" else ("–", "dim")
 
 
-COLUMNS = (
+_NODE_COLUMNS = (
     Column("pid", 8, 5, lambda node, traffic: _format_if_running(node, node.pid)),
     Column("cpu", 5, 2, lambda node, traffic: _format_if_running(node, f"{traffic.cpu_percent:.0f}%")),
     Column("mem", 6, 3, lambda node, traffic: _format_if_running(node, format_memory(traffic.memory_bytes))),
@@ -75,21 +70,32 @@ COLUMNS = (
     Column("sent", 9, 7, lambda node, traffic: _format_counter(traffic.sent)),
     Column("received", 10, 8, lambda node, traffic: _format_counter(traffic.received)),
 )
+_SERVER_COLUMNS = (
+    Column("id", 4, 0, lambda node, traffic: (traffic.node, "dim")),
+    *(column for column in _NODE_COLUMNS if column.heading in ("pid", "cpu", "mem", "restarts", "pending")),
+)
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
-    columns = columns_that_fit(COLUMNS, width - _FIXED_WIDTH)
+    noun = node_noun(view)
+    state_width = 14 if view.servers else 12
+    address_heading = "client address".ljust(_ADDRESS_WIDTH) if view.servers else ""
+    free_width = width - _SYMBOLS_WIDTH - state_width - len(address_heading)
+    name_width = max(1, min(free_width, max(map(len, [noun, *map(view.name_of, view.nodes)]))))
+    columns = _columns_that_fit(_SERVER_COLUMNS if view.servers else _NODE_COLUMNS, free_width - name_width)
     nodes = nodes_in_display_order(view, ui)
     cursor = ui.mode_state(LabState).selected_node
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
-    left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
-    heading = left.ljust(_FIXED_WIDTH) + "".join(column.heading.rjust(column.width) for column in columns)
-    table = [_node_row(view, ui, nodes[index], columns) for index in shown]
+    title = f"  {noun:<{name_width + (3 if view.servers else 5)}}state"
+    left = f"  {len(shown)} of {len(nodes)} {noun}s" if len(shown) < len(nodes) else title
+    heading = left.ljust(_SYMBOLS_WIDTH + name_width + state_width) + address_heading
+    heading += "".join(column.heading.rjust(column.width) for column in columns)
+    table = [_node_row(view, ui, nodes[index], name_width, state_width, columns) for index in shown]
     return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
 
 
-def columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]:
+def _columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]:
     """Return the most important columns that fit, in their original order."""
     kept = []
     for column in sorted(columns, key=lambda column: column.priority):
@@ -99,29 +105,27 @@ def columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]
     return [column for column in columns if column in kept]
 
 
-def describe_state(view: ClusterView, node: NodeId) -> str:
-    """Name a node's state, with the term for a leader or stale leader: `leader t3`."""
-    state = display_state(view, node)
-    if state in ("leader", "stale") and (term := last_term_as_leader(view, node)):
-        return f"{state} t{term}"
-    if state == "follower" and traffic_of(view, node).is_throttled:
-        return "throttled"
-    return _STATE_NAMES.get(state, state)
-
-
-def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column]) -> Row:
-    node = view.nodes[name]
+def _node_row(
+    view: ClusterView, ui: UiState, node_id: NodeId, name_width: int, state_width: int, columns: list[Column]
+) -> Row:
+    node = view.nodes[node_id]
     selection = ui.mode_state(LabState)
-    is_selected = name == selection.selected_node
-    state = display_state(view, name)
-    traffic = traffic_of(view, name)
+    is_selected = node_id == selection.selected_node
+    state = display_state(view, node_id)
+    glyph, state_style = (UNRESPONSIVE_GLYPH, "warn") if state == UNRESPONSIVE else (node_glyph(state, ui.ascii), state)
+    name = view.name_of(node_id)
+    if len(name) > name_width:  # the instances of a server differ only at the end of their names
+        name = f"…{name[-name_width:][1:]}"
     spans: list[Span] = [
         ("▸" if is_selected else " ", "marked"),
-        (("+" if ui.ascii else "•") if name in selection.marked_nodes else " ", "marked"),
-        (name.ljust(4), "title"),
+        (("+" if ui.ascii else "•") if node_id in selection.marked_nodes else " ", "marked"),
+        (name.ljust(name_width), "title"),
         (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
-        (f"{node_glyph(state, ui.ascii)} {describe_state(view, name)[:_STATE_WIDTH]:<{_STATE_WIDTH}}", state),
+        (f"{glyph} {describe_state(view, node_id)[:state_width]:<{state_width}}", state_style),
     ]
+    if (server := find_server(view, node_id)) is not None:
+        spans.append(((server.client_address or "–").ljust(_ADDRESS_WIDTH), "accent"))
+    traffic = traffic_of(view, node_id)
     for column in columns:
         text, style = column.format_value(node, traffic)
         spans.append((text.rjust(column.width), style))

@@ -21,6 +21,8 @@ ServerNames = tuple[tuple[NodeId, str], ...]  # pairs of a node ID and its serve
 @memoize_last
 def with_server_names(view: ClusterView) -> ClusterView:
     """Return a copy of `view` for display, with names in its events, faults and checks. Its keys remain node IDs."""
+    if not view.servers:
+        return view
     names = {server.node: server.name for server in view.servers}
     pairs = tuple(names.items())
 

@@ -16,7 +16,7 @@ from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
 from tui.modes.own.screens.live import UserNodeLiveScreen
-from tui.modes.own.servers.names import with_server_names, with_server_names_in_chapters
+from tui.modes.own.server_names import with_server_names, with_server_names_in_chapters
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
