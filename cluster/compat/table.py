@@ -78,6 +78,8 @@ MODULES: Final[dict[str, str]] = {
     "cluster.proxy": "cluster.external.proxy",
     "cluster.router": "cluster.external.router",
     "cluster.router.servers": "cluster.external.servers",
+    "cluster.router.servers.connection": "cluster.net.loopback",
+    "cluster.router.servers.http": "cluster.net.http",
     "cluster.router.servers.live_clock": "cluster.external.router.live_clock",
     "cluster.router.servers.output": "cluster.external.router.stderr_log",
     "cluster.servers": "cluster.external.server_file",

@@ -8,9 +8,9 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.external.maelstrom.message import quote
-from cluster.external.servers import http
-from cluster.external.servers.connection import Connection, InvalidResponse
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
+from cluster.net import http
+from cluster.net.loopback import Connection, InvalidResponse
 
 # The HTTP statuses for invalid, unauthenticated, forbidden and unknown requests. etcd rejects these requests before
 # they reach its Raft log, so they definitely have no effect.

@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 
 from cluster.external.maelstrom.message import quote
 from cluster.external.server_file.model import Probe
-from cluster.external.servers import http
-from cluster.external.servers.connection import Connection
+from cluster.net import http
+from cluster.net.loopback import Connection
 
 RESPONSE_BYTES_MAX: Final = 8 * 1024
 TIMEOUT_S: Final = 1.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from cluster.external.maelstrom.message import quote
-from cluster.external.servers.connection import Connection, InvalidResponse
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
+from cluster.net.loopback import Connection, InvalidResponse
 
 _COMPARE_AND_SET = (
     b"if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"

@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 
 from cluster.external.server_file.model import LOOPBACK
-from cluster.external.servers.connection import InvalidResponse
+from cluster.net.loopback import InvalidResponse
 
 _HEADERS_MAX = 200
 _STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})")
