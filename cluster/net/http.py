@@ -1,13 +1,14 @@
-"""A minimal HTTP/1.1 client for probes and for etcd's JSON gateway. It has no TLS and follows no redirects."""
+"""A minimal HTTP/1.1 client for servers on the loopback interface. It has no TLS and follows no redirects."""
 
 from __future__ import annotations
 
 import asyncio
 import re
+from contextlib import closing
 from typing import NamedTuple
 
 from cluster.external.server_file.model import LOOPBACK
-from cluster.net.loopback import InvalidResponse
+from cluster.net.loopback import Connection, InvalidResponse
 
 _HEADERS_MAX = 200
 _STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})")
@@ -19,6 +20,13 @@ class Response(NamedTuple):
     status: int
     body: bytes
     is_reusable: bool
+
+
+async def fetch(port: int, path: str, body: bytes | None, bytes_max: int) -> Response:
+    """Send one request on a new connection, and read its response. Raise `OSError` on failure. There is no timeout."""
+    with closing(await Connection.open(port)) as connection:
+        connection.send(build_request(port, path, body))
+        return await read_response(connection.reader, bytes_max)
 
 
 def build_request(port: int, path: str, body: bytes | None = None) -> bytes:

@@ -15,6 +15,7 @@ import math
 import os
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -24,6 +25,7 @@ from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import Group, GroupSpec, Launch, Trace, pid_file
 from cluster.commands.roster import Roster, resolve
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed
+from cluster.net import http
 from cluster.processes.environment import exec_server
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
@@ -41,8 +43,7 @@ _HEARTBEAT_MS = 100  # the same as in the built-in Raft group, before it is mult
 _HEARTBEATS_PER_ELECTION_TIMEOUT = 5  # the minimum that etcd accepts
 # etcd's minimum lease TTL is this many election timeouts, rounded up to whole seconds.
 _ELECTION_TIMEOUTS_PER_MIN_LEASE = 1.5
-_HEALTH_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
-_STATUS_REQUEST = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
+_RESPONSE_BYTES_MAX = 64 * 1024
 _STATE_BY_REPORT_TYPE = {Started: "up", Continued: "up", Stopped: "paused", Exited: "down"}
 
 
@@ -97,28 +98,13 @@ class EtcdGroup(Group):
         peers = dict(
             zip(self._spec.names, peer_urls if self.peers and peer_urls else self._peer_listen_urls, strict=True)
         )
-        client = f"http://127.0.0.1:{self._ports[name]}"
+        peer_listen_url = self._peer_listen_urls[self._spec.names.index(name)]
         heartbeat_ms = heartbeat_interval_ms(self._spec)
         argv = (
             self._program,
-            "--name",
-            name,
-            "--data-dir",
-            str(self._spec.folder / name),
-            "--initial-cluster",
-            ",".join(f"{member}={peer}" for member, peer in peers.items()),
-            "--listen-client-urls",
-            client,
-            "--advertise-client-urls",
-            client,
-            "--listen-peer-urls",
-            self._peer_listen_urls[self._spec.names.index(name)],
-            "--initial-advertise-peer-urls",
-            peers[name],
-            "--heartbeat-interval",
-            str(heartbeat_ms),
-            "--election-timeout",
-            str(_HEARTBEATS_PER_ELECTION_TIMEOUT * heartbeat_ms),
+            *build_member_arguments(name, self._spec.folder, self._ports[name], peer_listen_url, peers),
+            *("--heartbeat-interval", str(heartbeat_ms)),
+            *("--election-timeout", str(_HEARTBEATS_PER_ELECTION_TIMEOUT * heartbeat_ms)),
         )
         return Launch(
             _MEMBER_ENTRY_POINT, msgspec.msgpack.encode(MemberLaunch(argv, str(pid_file(self._spec.folder, name))))
@@ -126,8 +112,10 @@ class EtcdGroup(Group):
 
     async def wait_ready(self, name: str) -> None:
         while True:
-            if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH_REQUEST):
-                return
+            with suppress(OSError):
+                response = await http.fetch(self._ports[name], "/health", None, _RESPONSE_BYTES_MAX)
+                if b'"health":"true"' in response.body:
+                    return
             await asyncio.sleep(_RETRY_INTERVAL_S)
 
     # ---- roles --------------------------------------------------------------------------------------------------
@@ -148,7 +136,7 @@ class EtcdGroup(Group):
         while True:
             if (
                 self._states[name] == "up"
-                and (status := await _fetch_status(self._ports[name]))
+                and (status := await fetch_status(self._ports[name]))
                 and self._states[name] == "up"
             ):
                 if status.is_leader and self._leader_of_term.setdefault(status.raft_term, name) != name:
@@ -189,6 +177,22 @@ class EtcdGroup(Group):
         return tuple(nodes[node] for node in resolve((role,), roster))
 
 
+def build_member_arguments(
+    name: str, folder: Path, client_port: int, peer_listen_url: str, peers: Mapping[str, str]
+) -> tuple[str, ...]:
+    """Return the arguments of the member `name`. `peers` has the advertised peer URL of every member."""
+    client_url = f"http://127.0.0.1:{client_port}"
+    return (
+        *("--name", name),
+        *("--data-dir", str(folder / name)),
+        *("--initial-cluster", ",".join(f"{member}={peer}" for member, peer in peers.items())),
+        *("--listen-client-urls", client_url),
+        *("--advertise-client-urls", client_url),
+        *("--listen-peer-urls", peer_listen_url),
+        *("--initial-advertise-peer-urls", peers[name]),
+    )
+
+
 def heartbeat_interval_ms(spec: GroupSpec) -> int:
     """Return the heartbeat interval in milliseconds, multiplied by `spec.scale`, the factor for all timers.
 
@@ -219,30 +223,12 @@ def serve(payload: bytes) -> None:
     exec_server(member.argv)
 
 
-async def _fetch_status(port: int) -> Status | None:
+async def fetch_status(port: int, timeout_s: float = _STATUS_POLL_INTERVAL_S) -> Status | None:
     """Return a member's status, or None if it does not send a valid response in time."""
     try:
-        async with asyncio.timeout(_STATUS_POLL_INTERVAL_S):
-            head, _, body = (await _send_http(port, _STATUS_REQUEST)).partition(b"\r\n\r\n")
-    except TimeoutError:
-        return None
-    try:
+        async with asyncio.timeout(timeout_s):
+            response = await http.fetch(port, "/v3/maintenance/status", b"{}", _RESPONSE_BYTES_MAX)
         # Not strict, because etcd encodes 64-bit integers as JSON strings.
-        return msgspec.json.decode(body, type=Status, strict=False) if b" 200 " in head.partition(b"\r\n")[0] else None
-    except UNDECODABLE:  # the member exited in the middle of the response
+        return msgspec.json.decode(response.body, type=Status, strict=False) if response.status == 200 else None
+    except (OSError, *UNDECODABLE):  # a timeout is an `OSError`
         return None
-
-
-async def _send_http(port: int, request: bytes) -> bytes:
-    """Send a raw HTTP request to a loopback port. Return the raw response, or b"" on a connection error."""
-    try:
-        reader, writer = await asyncio.open_connection("127.0.0.1", port)
-    except OSError:
-        return b""
-    try:
-        writer.write(request)
-        return await reader.read()
-    except OSError:
-        return b""
-    finally:
-        writer.close()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Final, NamedTuple
 
 from cluster.external.maelstrom.message import quote
@@ -61,18 +61,14 @@ async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:
     """
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            connection = await Connection.open(probe.port)
-            try:
-                payload = None if probe.payload is None else probe.payload.encode()
-                if probe.is_http:
-                    connection.send(http.build_request(probe.port, probe.path, payload))
-                    response = await http.read_response(connection.reader, RESPONSE_BYTES_MAX)
-                    return response.status, response.body.decode(errors="replace")
+            payload = None if probe.payload is None else probe.payload.encode()
+            if probe.is_http:
+                response = await http.fetch(probe.port, probe.path, payload, RESPONSE_BYTES_MAX)
+                return response.status, response.body.decode(errors="replace")
+            with closing(await Connection.open(probe.port)) as connection:
                 if payload:
                     connection.send(payload)
                 return 0, await _read_tcp_response(connection.reader, patterns) if patterns else ""
-            finally:
-                connection.close()
     except TimeoutError:
         raise ProbeFailed(f"no response within {TIMEOUT_S:g} s") from None
     except OSError as error:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import urllib.request
 from collections.abc import Sequence
 from typing import Final
 
+from cluster.backends.etcd.local import build_member_arguments, fetch_status
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.baselines.grpc_load import GrpcLoad
 from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, slots_per_connection
@@ -16,6 +16,7 @@ from tui.tools.bench.baselines.sandbox import ServerProcesses
 
 LEADER_TIMEOUT_S: Final = 20.0
 POLL_INTERVAL_S: Final = 0.1
+STATUS_TIMEOUT_S: Final = 2.0
 PUT_METHOD_PATH: Final = b"/etcdserverpb.KV/Put"
 
 
@@ -34,35 +35,10 @@ class Etcd:
             raise EnvironmentFailed("etcd not found on PATH (Debian, Ubuntu: apt-get install etcd-server)")
         self._servers = servers = ServerProcesses(self.name, 2 * node_count)
         clients = servers.ports[:node_count]
-        peers = servers.ports[node_count:]
-        names = [f"n{number}" for number in range(1, node_count + 1)]
-        urls = [f"http://127.0.0.1:{port}" for port in peers]
-        cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))
-        for name, port, url in zip(names, clients, urls, strict=True):
-            client = f"http://127.0.0.1:{port}"
-            servers.spawn(
-                name,
-                [
-                    program,
-                    "--name",
-                    name,
-                    "--data-dir",
-                    str(servers.path / name),
-                    "--initial-cluster",
-                    cluster,
-                    "--log-level",
-                    "error",
-                    "--listen-client-urls",
-                    client,
-                    "--advertise-client-urls",
-                    client,
-                    "--listen-peer-urls",
-                    url,
-                    "--initial-advertise-peer-urls",
-                    url,
-                ],
-                isolated=True,
-            )
+        peers = {f"n{number}": f"http://127.0.0.1:{port}" for number, port in enumerate(servers.ports[node_count:], 1)}
+        for name, port in zip(peers, clients, strict=True):
+            arguments = build_member_arguments(name, servers.path, port, peers[name], peers)
+            servers.spawn(name, [program, *arguments, "--log-level", "error"], isolated=True)
         self._leader_port = await self._wait_for_leader(clients)
 
     async def _wait_for_leader(self, ports: tuple[int, ...]) -> int:
@@ -70,7 +46,7 @@ class Etcd:
             async with asyncio.timeout(LEADER_TIMEOUT_S):
                 while True:
                     for port in ports:
-                        if await asyncio.to_thread(_is_leader, port):
+                        if (status := await fetch_status(port, STATUS_TIMEOUT_S)) and status.is_leader:
                             return port
                     await asyncio.sleep(POLL_INTERVAL_S)
         except TimeoutError:
@@ -102,14 +78,3 @@ async def run_put_load(
     for load in loads:
         load.close()
     return result
-
-
-def _is_leader(port: int) -> bool:
-    """Return whether the member's metrics report it as the leader."""
-    # urlopen would send this request to http_proxy.
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with direct.open(f"http://127.0.0.1:{port}/metrics", timeout=2) as answer:
-            return b"\netcd_server_is_leader 1\n" in answer.read()
-    except OSError:
-        return False
