@@ -13,7 +13,7 @@ from cluster.commands.verbs.incident import ArmFailpoint, DropResponse, HoldResp
 from cluster.commands.verbs.keep import Keep
 from cluster.commands.verbs.lab_time import Freeze, RunTo, SetPace, StepPace, Thaw
 from cluster.commands.verbs.machine import Disk, Drift, Skew
-from cluster.commands.verbs.membership import Add, Remove, Replace, Rumour, Transfer
+from cluster.commands.verbs.membership import Add, Forget, Remove, Replace, Rumour, Transfer
 from cluster.commands.verbs.network import (
     Isolate,
     Latency,
@@ -54,6 +54,7 @@ Command = (
     | Reset
     | Transfer
     | MembershipCommand
+    | Forget
     | Put
     | Get
     | Workload
@@ -87,6 +88,7 @@ __all__ = [
     "Expect",
     "ExpiringCommand",
     "Fault",
+    "Forget",
     "Freeze",
     "Get",
     "Heal",

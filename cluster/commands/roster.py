@@ -26,6 +26,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
         severed: The directed links that a partition blocks.
         diskless: The nodes that cannot write to disk, because a fault makes the disk hang or fail.
         draw: A random number that selects the node for `any`: `running[draw % len(running)]`.
+        forgotten: The former nodes that the `forget` command removed from `nodes`.
     """
 
     nodes: tuple[NodeId, ...]
@@ -37,6 +38,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
     severed: tuple[Pair, ...] = ()
     diskless: tuple[NodeId, ...] = ()
     draw: int = 0
+    forgotten: tuple[NodeId, ...] = ()
 
     @property
     def running(self) -> tuple[NodeId, ...]:
@@ -106,6 +108,8 @@ def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
             return tuple(node for node in roster.voters if node not in minority)
         case "all":
             return roster.nodes
+    if target in roster.forgotten:
+        raise UsageError(f"{target} was forgotten: run 'add {target}' to start it again")
     if target not in roster.nodes:
         raise UsageError(
             f"unknown node {target}{did_you_mean(target, roster.nodes)}: {_describe_existing_nodes(roster.nodes)}"

@@ -56,6 +56,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, gc=False):
     Verbs:
     - "transfer": transfer leadership to the node in `argument`.
     - "rumour": spread the text in `argument` by gossip.
+    - "forget": drop the node in `argument` from gossip and failure detection, until `NodesDiscovered` names it again.
     - "add", "remove": add the nodes listed in `argument` as voters, or remove them.
     - "learn": make the listed nodes learners, which receive the log but do not vote.
     - "replace": replace the first listed node with the second.
@@ -65,6 +66,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, gc=False):
     argument: str
 
 
+FORGET = "forget"
 MEMBERSHIP_VERBS = ("add", "learn", "remove", "replace")
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 from cluster.core.detect.detector import FailureDetector
 from cluster.core.effects import (
+    FORGET,
     MEMBERSHIP_VERBS,
     AppliedDigest,
     ClientBatch,
@@ -41,7 +42,7 @@ from cluster.core.effects import (
 )
 from cluster.core.errors import TemporarilyUnavailable
 from cluster.core.gossip.machine import RUMOUR, Gossip
-from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
+from cluster.core.gossip.ready import GossipReady, GossipReceived, RemoveNode, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
 from cluster.core.gossip.status import GossipStatus
 from cluster.core.kv.lease_clock import LeaseClock
@@ -128,7 +129,7 @@ class Replica:
         self._create_raft: Callable[[], Raft] = lambda: Raft(node, voters, self._policy, dice)
         if node in voters or hard.term or snapshot is not None:
             self.raft = Raft(node, voters, policy.raft, dice, hard=hard, entries=entries, snapshot=snapshot, base=base)
-        self.gossip = Gossip(node, self.members, generation, policy.gossip, dice)
+        self.gossip = Gossip(node, self.members, generation, policy.gossip, dice, is_closed=True)
         self.detector = FailureDetector(policy.detect, [member for member in self.members if member != node])
         self._proposals = PendingProposals()
         self._reads: dict[int, WaitingRead] = {}  # reads that await ReadIndex confirmation, by context
@@ -214,17 +215,25 @@ class Replica:
         self._process_gossip_ready(ready, now, effects)
 
     def _on_operator_command(self, input: OperatorCommand, now: Micros, effects: list[Effect]) -> None:
-        """Execute an operator's command: transfer leadership, change the membership, or start a rumour."""
+        """Execute a command: transfer leadership, change the membership, forget a node, or start a rumour."""
         if input.verb == "transfer":
             self._submit_to_raft(TransferLeadership(input.argument), now, effects)
         elif input.verb in MEMBERSHIP_VERBS:
             self._submit_to_raft(parse_membership_change(input), now, effects)
+        elif input.verb == FORGET:
+            self._forget(input.argument, now)
         elif input.verb == "rumour":
             key = f"{RUMOUR}/{self._rumours_started % RUMOURS_MAX}"
             self._rumours_started += 1
             self._process_gossip_ready(
                 self.gossip.step(SetKey(key, input.argument[:RUMOUR_CHARS_MAX]), now), now, effects
             )
+
+    def _forget(self, node: NodeId, now: Micros) -> None:
+        self.members = tuple([member for member in self.members if member != node])
+        self.gossip.step(RemoveNode(node), now)
+        self.detector.unwatch(node)
+        self._update_unreachable_peers()
 
     def _submit_to_raft(
         self, request: ChangeMembership | TransferLeadership, now: Micros, effects: list[Effect]
@@ -416,8 +425,11 @@ class Replica:
             verdicts = self.detector.check(now)
             effects += [EmitEvent(verdict) for verdict in verdicts]
             if any(isinstance(verdict, VerdictChanged) for verdict in verdicts):
-                self.gossip.set_unreachable([m for m in self.members if m != self.node and not self.detector.alive(m)])
+                self._update_unreachable_peers()
         self._refresh_deadline()
+
+    def _update_unreachable_peers(self) -> None:
+        self.gossip.set_unreachable([member for member in self.members if not self.detector.alive(member)])
 
     def _refresh_deadline(self) -> None:
         """Refresh the cached deadline. Call this after every change to gossip or the failure detector."""

@@ -20,6 +20,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from cluster.core.effects import (
+    FORGET,
     ClientBatch,
     FromClient,
     FromGossip,
@@ -105,8 +106,9 @@ class Inbox:
         self._control_inputs.append(AwaitedCommand(command, request_id) if request_id else command)
         self._wake()
 
-    def add_known_nodes(self, nodes: tuple[NodeId, ...]) -> None:
-        """Queue an updated list of the cluster's nodes, as a control input."""
+    def add_known_nodes(self, nodes: tuple[NodeId, ...], forgotten: Sequence[NodeId] = ()) -> None:
+        """Queue an updated list of the cluster's nodes, and the nodes that have left it. Neither is ever dropped."""
+        self._control_inputs += [OperatorCommand(FORGET, node) for node in forgotten]
         self._control_inputs.append(NodesDiscovered(nodes))
         self._wake()
 

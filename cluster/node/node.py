@@ -29,6 +29,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.policy import RaftPolicy
 from cluster.core.replica import Replica
+from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver
@@ -71,6 +72,7 @@ class Node:
         self._plan = spec.plan
         self._policy = spec.policy
         self._members = dict(spec.ports)
+        self._forgotten = spec.forgotten
         self._is_recording = spec.tracing
         self._breakpoints = SetBreakpoints(())
         self._driver: Driver | None = None
@@ -177,7 +179,7 @@ class Node:
         spec = self.spec
         replica = Replica(
             spec.node,
-            tuple(self._members),
+            self._gossip_members(),
             spec.voters,
             self._policy,
             self._rng,
@@ -190,6 +192,16 @@ class Node:
         # A long log is many small, long-lived objects. Keep the garbage collector from scanning them repeatedly.
         gc.freeze()
         return replica
+
+    def _gossip_members(self) -> tuple[NodeId, ...]:
+        return tuple(node for node in self._members if node not in self._forgotten)
+
+    def _set_members(self, message: MembersChanged) -> None:
+        newly_forgotten = [node for node in message.forgotten if node not in self._forgotten]
+        self._members.update(message.ports)
+        self._forgotten = message.forgotten
+        if self._driver is not None:
+            self._driver.inbox.add_known_nodes(self._gossip_members(), newly_forgotten)
 
     def _handle_supervisor_message(self, message: MessageToNode) -> None:
         if isinstance(message, SetFaultPlan):
@@ -208,9 +220,7 @@ class Node:
             if self._driver is not None:
                 self._driver.resume_from_breakpoint(drop_message=self.spec.node in message.nodes_dropping_message)
         elif isinstance(message, MembersChanged):
-            self._members.update(message.ports)
-            if self._driver is not None:
-                self._driver.inbox.add_known_nodes(tuple(message.ports))
+            self._set_members(message)
         elif self._driver is not None:
             self._driver.inbox.add_operator_command(message.verb, message.argument, message.request)
 

@@ -11,9 +11,12 @@ from typing import TYPE_CHECKING
 from cluster.commands import Command, display_command, model
 from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Roster
+from cluster.core.effects import FORGET, NodesDiscovered, OperatorCommand
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeAdded, NodeForgotten
 from cluster.telemetry.script.leader_request import LeaderCommand, encode_command
+from cluster.telemetry.script.preconditions import check_forget
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -35,8 +38,10 @@ def execute_command(world: World, command: Command, issuer: str = USER_ISSUER) -
             world.fault_injector.restart(tuple(node for node in targets if node in roster.down))
         case model.Resume() as resume:
             world.fault_injector.resume(resume, roster)
-        case model.Rumour(text=text):
-            _start_rumour(world, text, roster)
+        case model.Rumour() as rumour:
+            _start_rumour(world, rumour, roster)
+        case model.Forget() as forget:
+            _forget(world, forget, roster)
         case model.Tune() as tune:
             world.tuner.tune(tune, issuer)
         case model.Wipe() as wipe:
@@ -68,6 +73,9 @@ def send_to_leader(world: World, leader: NodeId | None, command: LeaderCommand) 
     added = added_nodes(command)
     if not world.hosts.keys() >= set(added):
         raise UsageError(f"a simulation cannot create nodes: increase --nodes to include {', '.join(added)}")
+    for node in added:
+        if node in world.forgotten:
+            _start_forgotten(world, node)
     verb, argument = encode_command(command)
     world.hosts[leader].send_command(verb, argument)
     world.checker.counters.transfers += isinstance(command, model.Transfer)
@@ -99,9 +107,38 @@ def _undo(world: World, issuer: str) -> None:
     world.fault_injector.end(newest.id, "healed")
 
 
-def _start_rumour(world: World, text: str, roster: Roster) -> None:
+def _start_rumour(world: World, rumour: model.Rumour, roster: Roster) -> None:
     """Give one running node a text to spread by gossip."""
     running = roster.running
     if not running:
         raise UsageError("no node is running to receive the rumor")
-    world.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
+    origin = rumour.origin or running[roster.draw % len(running)]
+    world.hosts[origin].send_command("rumour", rumour.text or "a rumour")
+
+
+def _forget(world: World, command: model.Forget, roster: Roster) -> None:
+    """Remove crashed nodes from the simulated lab, and from the gossip of the other nodes."""
+    check_forget(command, roster.down, _possible_members(world))
+    world.forgotten += command.targets
+    for node in command.targets:
+        world.checker.check_event(NodeForgotten(world.now, node))
+        for host in world.hosts.values():
+            host.deliver(OperatorCommand(FORGET, node))
+    world.fault_injector.release_forgotten(command.targets)
+
+
+def _possible_members(world: World) -> set[NodeId]:
+    """Return the nodes in the committed and the newest Raft configuration of the most advanced running node."""
+    rafts = [host.replica.raft for host in world.hosts.values() if host.replica and host.replica.raft]
+    if not rafts:
+        return set(world.hosts)
+    raft = max(rafts, key=lambda raft: raft.commit)
+    return {node for config in (raft.config_at(raft.commit), raft.config) for node in (*config.members, *config.goal)}
+
+
+def _start_forgotten(world: World, node: NodeId) -> None:
+    world.forgotten = tuple(other for other in world.forgotten if other != node)
+    world.checker.notify_listener(NodeAdded(world.now, node))
+    for host in world.hosts.values():
+        host.deliver(NodesDiscovered((node,)))
+    world.fault_injector.apply_all()

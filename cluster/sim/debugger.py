@@ -156,7 +156,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             raise UsageError(
                 f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file"
             )
-        return self._create_branch(request)
+        return self._create_branch(request, command.origin_hint if isinstance(command, model.Rumour) else "")
 
     def _create_branch(self, action: StepAction, detail: str = "") -> CommandResult:
         """Create a branch that applies an action before the next step, and switch to it.

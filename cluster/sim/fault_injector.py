@@ -15,7 +15,7 @@ from cluster.faults.effects import DISK
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.commands import SCHEDULE_ISSUER
-from cluster.telemetry.events import ENDED_BY_CRASH, FaultBegan, FaultEnded, FaultPlanChanged
+from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
 if TYPE_CHECKING:
@@ -82,6 +82,16 @@ class FaultInjector:
     def restart(self, nodes: tuple[NodeId, ...]) -> None:
         """Restart crashed nodes by removing them from every crash fault."""
         self._remove_targets(model.Crash, nodes, "undone")
+
+    def release_forgotten(self, nodes: tuple[NodeId, ...]) -> None:
+        """End the crashes of nodes that have left the lab. They are not restarted."""
+        self._remove_targets(model.Crash, nodes, ENDED_BY_FORGET)
+        self.apply_all()
+
+    def apply_all(self) -> None:
+        """Apply the active faults again, after a node has left or rejoined the lab."""
+        self._apply_link_clock_and_disk_faults()
+        self._apply_crashes_and_pauses()
 
     def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
         """Resume the command's targets and return those that were paused. Raise `UsageError` if none was."""
@@ -166,10 +176,10 @@ class FaultInjector:
         for host in world.hosts.values():
             host.set_fault(node_faults.get(host.node, NodeFault(host.node)))
         if world.checker.has_listener:
-            world.checker.notify_listener(FaultPlanChanged(world.now, plan, partition_sides(plan, world.hosts)))
+            world.checker.notify_listener(FaultPlanChanged(world.now, plan, partition_sides(plan, world.nodes)))
 
     def _apply_crashes_and_pauses(self) -> None:
-        crashed = set[NodeId]()
+        crashed = set(self._world.forgotten)
         paused = set[NodeId]()
         for fault in self._faults.active():
             if isinstance(fault.command, model.Crash):

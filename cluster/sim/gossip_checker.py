@@ -69,7 +69,7 @@ class GossipChecker:
 
     def begin_convergence_check(self) -> None:
         """Require every node's current state to reach all the others. All faults must have been healed."""
-        self._convergence.begin([self._sample(host) for host in self._world.hosts.values()])
+        self._convergence.begin([self._sample(self._world.hosts[node]) for node in self._world.nodes])
 
     def _sample(self, host: Host) -> GossipSample:
         replica = host.replica

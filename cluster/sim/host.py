@@ -23,6 +23,7 @@ from cluster.core.effects import (
     ClientBatch,
     EmitEvent,
     FromClient,
+    NodesDiscovered,
     OperatorCommand,
     ReplicaInput,
     Retune,
@@ -134,7 +135,7 @@ class Host:
         snapshot = recovered.snapshot
         base = recovered.base
         self.replica = Replica(
-            self.node, setup.members, setup.voters, world.policy, rng, self.epoch, hard, entries, snapshot, base
+            self.node, world.nodes, setup.voters, world.policy, rng, self.epoch, hard, entries, snapshot, base
         )
         last_index = base[0] + len(entries)
         world.trace_hasher.add((world.now, self.number, "starts", hard, last_index))
@@ -224,7 +225,7 @@ class Host:
             return False
         if not self.paused:
             self.handle_input(input)
-        elif len(self._backlog) < BACKLOG_MAX or type(input) in (Persisted, Retune):
+        elif len(self._backlog) < BACKLOG_MAX or type(input) in _NEVER_DROPPED_INPUTS:
             self._backlog.append(input)
             if self._world.turn_recorder is not None:
                 self._world.turn_recorder.record_input_queued(self)
@@ -349,6 +350,7 @@ class Host:
 
 
 _TICK = Tick()
+_NEVER_DROPPED_INPUTS: Final = (Persisted, Retune, OperatorCommand, NodesDiscovered)
 _EFFECT_HANDLERS: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
     EmitEvent: Host._emit_event,

@@ -34,6 +34,7 @@ from cluster.telemetry.events import (
     ClockGap,
     Event,
     FaultBegan,
+    NodeForgotten,
     NodeReady,
     NodeState,
     SuspicionChanged,
@@ -63,7 +64,7 @@ _MONITORED_NODE_EVENTS = frozenset(
 )
 # The node events that trigger an extra check of the node's state. A live lab checks states only periodically.
 _STATE_CHANGING_NODE_EVENTS = frozenset({RoleChanged, VoteDecided})
-_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
+_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged, NodeForgotten})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 # A node's state describes the end of its log as at most this many ranges of entries, each range with a single term.
 _TERM_RANGES_MAX = 12

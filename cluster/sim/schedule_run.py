@@ -57,7 +57,9 @@ class ScheduleRun:
         world = self._world
         command = timed[1]
         try:
-            if world.setup.gossip_revision > 1 and isinstance(command, model.Rumour | model.Tune | model.Undo):
+            if world.setup.gossip_revision > 1 and isinstance(
+                command, model.Rumour | model.Forget | model.Tune | model.Undo
+            ):
                 execute_command(world, command, SCHEDULE_ISSUER)
             else:
                 execute_fault_or_leader_command(world, command, SCHEDULE_ISSUER)

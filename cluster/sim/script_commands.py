@@ -68,7 +68,8 @@ def execute_immediate(
         fault = world.fault_injector.start(resolved, roster, issuer)
         return CommandResult(CommandOutcome.DONE, f"#{fault.id} {display_command(fault.text)}", fault=fault.id)
     execute_command(world, resolved)
-    return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))
+    hint = resolved.origin_hint if isinstance(resolved, model.Rumour) else ""
+    return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()) + hint)
 
 
 def _end_faults(world: World, faults: tuple[ActiveFault, ...], reason: str) -> CommandResult:

@@ -19,6 +19,7 @@ _SUPPORTED = (
     | model.Wipe
     | model.Transfer
     | model.MembershipCommand
+    | model.Forget
     | model.Rumour
     | model.Tune
     | model.Put

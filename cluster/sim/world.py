@@ -92,6 +92,7 @@ class World:
         self.fault_effects = FaultEffects(self.active_faults)
         self.fault_injector = FaultInjector(self)
         self.schedule_run = ScheduleRun(self, environment)
+        self.forgotten: tuple[NodeId, ...] = ()  # the hosts that `forget` has removed from the lab
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
         self.links = [
             self._create_link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
@@ -218,12 +219,19 @@ class World:
 
     # ---- queries ----------------------------------------------------------------------------------------------------
 
+    @property
+    def nodes(self) -> tuple[NodeId, ...]:
+        """The nodes that have not been forgotten."""
+        return tuple([node for node in self.hosts if node not in self.forgotten])
+
     def roster(self) -> Roster:
         """Return the current node states, against which targets such as `leader` are resolved."""
-        hosts = self.hosts.values()
+        nodes = self.nodes
+        hosts = [self.hosts[node] for node in nodes]
         return Roster(
-            nodes=self.setup.members,
-            voters=self.setup.voters,
+            nodes=nodes,
+            voters=tuple([node for node in self.setup.voters if node in nodes]),
+            forgotten=self.forgotten,
             down=tuple(host.node for host in hosts if host.replica is None),
             paused=tuple(host.node for host in hosts if host.paused),
             leader=self.leader(),

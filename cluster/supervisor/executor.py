@@ -38,7 +38,7 @@ from cluster.telemetry.events import (
     FreezeChanged,
     KeepRunningEnabled,
 )
-from cluster.telemetry.roster import build_roster
+from cluster.telemetry.roster import build_roster, current_members
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 from cluster.telemetry.script.results import repetition_client_name
@@ -323,15 +323,29 @@ class CommandExecutor:
 
     def _send_rumour(self, rumour: model.Rumour, issuer: str) -> str:
         self._check_not_frozen()
-        running = build_roster(self._lab.event_hub.view).running
+        running = (rumour.origin,) if rumour.origin else build_roster(self._lab.event_hub.view).running
+        down = self._down_nodes()  # the view lags behind a crash
+        running = tuple(node for node in running if node not in down)
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"
         while running:
             node = running[self._lab.rng.randrange(len(running))]
             if self._lab.nodes.send_command(node, "rumour", text):
                 self._numbered_rumours += not rumour.text
-                return f"rumor sent to {node}: {text}"
+                return f"rumor sent to {node}: {text}{rumour.origin_hint}"
             running = tuple(other for other in running if other != node)
+        if rumour.origin:
+            raise UsageError(f"{rumour.origin} is starting or exiting: try again, or name another node")
         raise UsageError("no node is running to receive the rumor")
+
+    def _forget(self, forget: model.Forget, issuer: str) -> str:
+        view = self._lab.event_hub.view
+        down = [node for node in self._down_nodes() if not self._lab.fleet.never_started(node)]
+        preconditions.check_forget(forget, down, current_members(view))
+        # Until a change is committed, the next leader may return to a configuration that includes the node.
+        if view.group is not None and not view.group.is_committed:
+            raise UsageError("a membership change is not committed yet: try again when it is")
+        self._lab.forget_nodes(forget.targets)
+        return f"forgot {', '.join(forget.targets)}: removed from gossip"
 
     def _put(self, put: model.Put, issuer: str) -> ResponseOrPending:
         return self._run_client_operation("put", put.key, put.value, "")
@@ -394,6 +408,7 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] 
     model.Add: CommandExecutor._add_members,
     model.Remove: CommandExecutor._remove_members,
     model.Replace: CommandExecutor._replace_members,
+    model.Forget: CommandExecutor._forget,
     model.Rumour: CommandExecutor._send_rumour,
     model.Put: CommandExecutor._put,
     model.Get: CommandExecutor._get,

@@ -22,7 +22,7 @@ from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.launcher import ProcessLauncher
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.telemetry.control import FaultApplied
-from cluster.telemetry.events import FaultBegan, FaultEnded, FaultPlanChanged
+from cluster.telemetry.events import ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
 
 
 class FaultInjector:
@@ -111,6 +111,13 @@ class FaultInjector:
         for fault in narrowed:
             self.announce(fault, now_us())
 
+    def release_forgotten(self, nodes: tuple[NodeId, ...]) -> None:
+        """End the crashes of nodes that have left the lab, without restarting them."""
+        self.release(model.Crash, nodes, ENDED_BY_FORGET)
+        self._crashed.difference_update(nodes)
+        self.publish_plan()  # the sides of a partition have changed
+        self.reconcile()
+
     def clear(self, reason: str) -> None:
         """End every fault without restarting or resuming any process. The caller takes over the processes."""
         for fault in self._fault_table.active():
@@ -169,7 +176,7 @@ class FaultInjector:
         plan = self._fault_table.plan()
         self._plan_version = plan.version
         self._nodes.set_plan(plan)
-        self._event_hub.emit(FaultPlanChanged(now_us(), plan, partition_sides(plan, self._members.ports)))
+        self._event_hub.emit(FaultPlanChanged(now_us(), plan, partition_sides(plan, self._members.nodes)))
 
     def schedule_expiry(self) -> None:
         """Set the timer for the earliest fault deadline."""

@@ -33,7 +33,7 @@ from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
 from cluster.telemetry.events import Event, KeepRunningEnabled, LabOpened, MembershipReported
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.roster import current_members, find_running_leader
 from cluster.telemetry.specs import LabSpec
 
 
@@ -131,6 +131,9 @@ class Lab:
         self._committed.handle_event(event)
         if isinstance(event, MembershipReported):
             self.launcher.broadcast_addresses()  # workload clients follow the current voters
+            for node in self.launcher.forgotten:
+                if node in current_members(self.event_hub.view):
+                    self.add_node(node)
         self.time.handle_event(event)
 
     def add_node(self, node: NodeId) -> None:
@@ -138,8 +141,17 @@ class Lab:
 
         Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
         """
+        was_forgotten = node in self.launcher.forgotten
         self.launcher.add_node(node)
+        if was_forgotten:
+            self.injector.publish_plan()  # an earlier partition may still name the node
         self.injector.reconcile()
+
+    def forget_nodes(self, nodes: tuple[NodeId, ...]) -> None:
+        """Remove nodes that are down from gossip and from the lab."""
+        for node in nodes:
+            self.launcher.forget_node(node)
+        self.injector.release_forgotten(nodes)
 
     def wipe(self, node: NodeId) -> None:
         """Delete the data of a node that is down."""
@@ -159,6 +171,8 @@ class Lab:
             self.fleet.set_paused(name, False, "reset")
             self.fleet.set_running(name, False, "reset")
         await self.fleet.wait_for_exit(processes)
+        for node in self.launcher.forgotten:
+            self.launcher.announce_node(node)
         for node in self.launcher.nodes:
             self.wipe(node)
         self.tuner.reset(issuer)

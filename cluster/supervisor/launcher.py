@@ -31,7 +31,7 @@ from cluster.supervisor.profiles import (
     with_quick_first_election,
 )
 from cluster.telemetry.control import MembersChanged
-from cluster.telemetry.events import NodeAdded
+from cluster.telemetry.events import NodeAdded, NodeForgotten
 from cluster.telemetry.specs import LabSpec, NodeSpec, WorkloadSpec
 
 
@@ -67,6 +67,7 @@ class ProcessLauncher:
 
     Attributes:
         ports: The port of every node in the lab, including nodes outside the Raft membership.
+        forgotten: The nodes that `forget` has removed from the lab. They keep their ports, data and epochs.
         voters: The initial voters.
         policy: The protocol settings for processes that start from now on. `Tuner` updates them after a `tune` command.
     """
@@ -91,6 +92,7 @@ class ProcessLauncher:
         self._connected_clients = connected_clients
         self.seed = spec.seed
         self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), resources.ports, strict=True))
+        self.forgotten: tuple[NodeId, ...] = ()
         self.voters = voters_of(spec)
         self.policy: Policy = policy_of(spec)
         self._register_processes()
@@ -103,7 +105,7 @@ class ProcessLauncher:
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:
-        return tuple(self.ports)
+        return tuple(node for node in self.ports if node not in self.forgotten)
 
     def start_node(self, node: NodeId, reason: str) -> None:
         with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
@@ -115,23 +117,36 @@ class ProcessLauncher:
             self._fleet.set_running(client, True, reason)
 
     def add_node(self, node: NodeId) -> None:
-        """Give a new node a port, announce it to all processes and start it.
+        """Give a new node a port, announce it to all processes and start it. A forgotten node reuses its port.
 
         Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
         """
-        port = ports.allocate_next(self.ports.values())
-        if self._spec.data_dir:
-            data_dir.write_membership(Path(self._resources.nodes_dir), self._spec, (*self.ports, node))
-        self.ports[node] = port
-        self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
+        if node not in self.forgotten:
+            port = ports.allocate_next(self.ports.values())
+            if self._spec.data_dir:
+                data_dir.write_membership(Path(self._resources.nodes_dir), self._spec, (*self.ports, node))
+            self.ports[node] = port
+            self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
+        self.announce_node(node)
+        self.start_node(node, "added to the lab")
+
+    def announce_node(self, node: NodeId) -> None:
+        """Report a new or forgotten node as part of the lab, to the clients and to all processes."""
+        self.forgotten = tuple(other for other in self.forgotten if other != node)
         self._event_hub.emit(NodeAdded(now_us(), node))
         self.broadcast_addresses()
-        self.start_node(node, "added to the lab")
+
+    def forget_node(self, node: NodeId) -> None:
+        """Remove a node that is down from the lab, and from the gossip of all running and future processes."""
+        self._fleet.set_running(node, False, "forgotten")
+        self.forgotten += (node,)
+        self._event_hub.emit(NodeForgotten(now_us(), node))
+        self.broadcast_addresses()
 
     def broadcast_addresses(self) -> None:
         """Send the current addresses and voters to the nodes and workload clients."""
         lab = self._event_hub.view.lab
-        members = MembersChanged(dict(self.ports), lab.voters if lab is not None else self.voters)
+        members = MembersChanged(dict(self.ports), lab.voters if lab is not None else self.voters, self.forgotten)
         self._connected_nodes.set_members(members)
         self._connected_clients.set_members(members)
 
@@ -160,6 +175,7 @@ class ProcessLauncher:
             clock_path=self._resources.clock_path,
             tracing=self._connected_nodes.tracing,
             reports_heartbeats=True,
+            forgotten=self.forgotten,
         )
         return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{node}.log"))
 

@@ -182,10 +182,10 @@ class ConnectedNodes:
         self._tuning_on_connect = policy
 
     def set_members(self, members: MembersChanged) -> None:
-        """Store the members' addresses and the voters. Send them to connected nodes only if the addresses changed."""
+        """Store the members' addresses and the voters. Send them to connected nodes only if the nodes changed."""
         previous = self._members
         self._members = members
-        if previous is None or previous.ports != members.ports:
+        if previous is None or (previous.ports, previous.forgotten) != (members.ports, members.forgotten):
             self._broadcast(members)
 
     def set_tracing(self, *, on: bool) -> None:

@@ -115,6 +115,7 @@ def _describe_freeze(before: ClusterView, view: ClusterView, event: e.FreezeChan
 _EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.LabOpened: lambda before, view, event: f"{len(event.nodes)} nodes start",
     e.NodeAdded: lambda before, view, event: f"{event.node} joins",
+    e.NodeForgotten: lambda before, view, event: f"{event.node} is forgotten",
     e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.description}",
     e.RoleReported: _describe_role_change,
     e.FaultBegan: _describe_fault_began,

@@ -27,6 +27,7 @@ _CHAPTER_EVENTS: Final = frozenset(
     {
         e.LabOpened,
         e.NodeAdded,
+        e.NodeForgotten,
         e.ProcessChanged,
         e.UnexpectedExit,
         e.RoleReported,

@@ -109,6 +109,7 @@ class MembersChanged(msgspec.Struct, frozen=True, array_like=True, tag="meet"):
 
     ports: dict[NodeId, int]
     voters: tuple[NodeId, ...] = ()  # empty if not known yet
+    forgotten: tuple[NodeId, ...] = ()  # as in `NodeSpec`
 
 
 # ---- node -> supervisor -------------------------------------------------------------------------------------------

@@ -108,9 +108,8 @@ def _is_plausible(event: e.Event, known_nodes: frozenset[NodeId]) -> bool:
             return is_node_id(node) and len(known_nodes) <= NODES_MAX
         case e.FaultPlanChanged(plan=plan, sides=sides):
             fits = 0 < plan.pace <= 1 and len(plan.links) <= NODES_MAX**2 and len(plan.nodes) <= NODES_MAX
-            return fits and (
-                not (sides and known_nodes) or sorted(node for side in sides for node in side) == sorted(known_nodes)
-            )
+            listed = [node for side in sides for node in side]  # without the forgotten nodes
+            return fits and (not known_nodes or (known_nodes.issuperset(listed) and len(set(listed)) == len(listed)))
         case MembershipReported(membership=group):
             fits = all(len(part) <= NODES_MAX for part in (group.voters, group.outgoing, group.learners, group.goal))
             return fits and (
@@ -171,6 +170,11 @@ def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:
             return (node, subject)
         case e.RumourLearned(node=node, origin=origin, sender=sender):
             return (node, origin, sender)
-        case e.ProcessChanged(node=node) | e.NodeReady(node=node) | e.RoleReported(node=node):
+        case (
+            e.ProcessChanged(node=node)
+            | e.NodeReady(node=node)
+            | e.RoleReported(node=node)
+            | e.NodeForgotten(node=node)
+        ):
             return (node,)
     return ()

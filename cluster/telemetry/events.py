@@ -37,6 +37,7 @@ from cluster.telemetry.node_events import TelemetryLost as TelemetryLost
 from cluster.telemetry.node_events import TermRun as TermRun
 from cluster.telemetry.node_events import VoteReported as VoteReported
 from cluster.telemetry.supervisor_events import ENDED_BY_CRASH as ENDED_BY_CRASH
+from cluster.telemetry.supervisor_events import ENDED_BY_FORGET as ENDED_BY_FORGET
 from cluster.telemetry.supervisor_events import ENDED_WITH_LAB as ENDED_WITH_LAB
 from cluster.telemetry.supervisor_events import RECORDER as RECORDER
 from cluster.telemetry.supervisor_events import AckedWritesVerified as AckedWritesVerified
@@ -51,6 +52,7 @@ from cluster.telemetry.supervisor_events import KeepRunningEnabled as KeepRunnin
 from cluster.telemetry.supervisor_events import LabClosed as LabClosed
 from cluster.telemetry.supervisor_events import LabOpened as LabOpened
 from cluster.telemetry.supervisor_events import NodeAdded as NodeAdded
+from cluster.telemetry.supervisor_events import NodeForgotten as NodeForgotten
 from cluster.telemetry.supervisor_events import OpsCounted as OpsCounted
 from cluster.telemetry.supervisor_events import ProcessChanged as ProcessChanged
 from cluster.telemetry.supervisor_events import SupervisorEvent as SupervisorEvent

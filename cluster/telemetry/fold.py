@@ -19,7 +19,7 @@ from cluster.commands import display_command
 from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
 from cluster.core.types import NodeId, Role
-from cluster.telemetry import events, traffic
+from cluster.telemetry import events, rumours, traffic
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -39,6 +39,7 @@ from cluster.telemetry.log_lines import (
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
+from cluster.telemetry.roster import current_members
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.suspicions import classify_suspicion, display_cause
 from cluster.telemetry.traffic_view import fold_traffic
@@ -46,7 +47,6 @@ from cluster.telemetry.view import (
     CHECKS_MAX,
     EXITS_MAX,
     FAULTS_MAX,
-    RUMOURS_MAX,
     SUSPICIONS_MAX,
     TUNINGS_MAX,
     UNDOABLE_TUNINGS_MAX,
@@ -55,7 +55,6 @@ from cluster.telemetry.view import (
     FaultView,
     NodeView,
     PastFault,
-    Rumour,
     TuningPeriod,
 )
 from cluster.telemetry.violation_text import describe_check
@@ -144,13 +143,29 @@ def _on_node_added(view: ClusterView, event: events.NodeAdded) -> ClusterView:
     nodes = (*lab.nodes, event.node)
     sides = (*view.sides[:-1], (*view.sides[-1], event.node)) if view.sides else (nodes,)
     known = {**view.nodes, event.node: NodeView(node=event.node)}
+    forgotten = tuple(node for node in view.forgotten if node != event.node)
     return _add_log_line(
-        replace(view, lab=replace(lab, nodes=nodes), nodes=known, sides=sides),
+        replace(view, lab=replace(lab, nodes=nodes), nodes=known, sides=sides, forgotten=forgotten),
         event.at_us,
         event.node,
         "LAB",
         "node added",
     )
+
+
+def _on_node_forgotten(view: ClusterView, event: events.NodeForgotten) -> ClusterView:
+    lab = view.lab
+    if lab is None or event.node not in view.nodes or event.node in current_members(view):
+        return view
+    remaining = {name: node for name, node in view.nodes.items() if name != event.node}
+    view = replace(
+        view, lab=replace(lab, nodes=tuple(remaining)), nodes=remaining, forgotten=(*view.forgotten, event.node)
+    )
+    for name, node in remaining.items():
+        if node.state is not None:  # a paused or crashed node sends no newer state
+            view = _replace_node(view, name, state=_without_unknown_nodes(view, node.state))
+    view = apply_sides(rumours.without_crashed_node(view, event.node), view.sides)
+    return _add_log_line(view, event.at_us, event.node, "LAB", "node forgotten: removed from gossip")
 
 
 def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> ClusterView:
@@ -171,6 +186,7 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
         view = _replace_node(view, event.node, state=None, cpu_percent=0.0, last_pause_us=0, dropped_before=())
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
+        view = rumours.without_crashed_node(view, event.node)
         view = record_resignation(
             end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
             event.node,
@@ -319,8 +335,14 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
     if stale and event.index:
         return view
     membership = event.membership
+    # A forgotten node is a member again if the log that removed it was wiped, for example.
+    for node in view.forgotten:
+        if node in (*membership.members, *membership.goal):
+            view = _on_node_added(view, events.NodeAdded(event.at_us, node))
     view = replace(
-        view, group=event, lab=replace(lab, voters=membership.voters, quorum=len(membership.voters) // 2 + 1)
+        view,
+        group=event,
+        lab=replace(view.lab or lab, voters=membership.voters, quorum=len(membership.voters) // 2 + 1),
     )
     before = Membership(lab.voters) if known is None else known.membership
     if before == membership and (known is None or known.is_committed == event.is_committed):
@@ -396,15 +418,9 @@ def _undoable_tunings_after(view: ClusterView, event: events.TuningChanged) -> t
 
 
 def _on_rumour_learned(view: ClusterView, event: events.RumourLearned) -> ClusterView:
-    same = [r for r in view.rumours if (r.key, r.origin, r.version) == (event.key, event.origin, event.version)]
-    if same:
-        rumour = same[0]
-        if any(known.node == event.node for known in rumour.learned):
-            return view
-        rumours = tuple(replace(r, learned=(*r.learned, event)) if r is rumour else r for r in view.rumours)
-        return replace(view, rumours=rumours)
-    rumour = Rumour(event.key, event.origin, event.version, event.text, began_us=event.at_us, learned=(event,))
-    view = replace(view, rumours=(*view.rumours, rumour)[-RUMOURS_MAX:])
+    if not rumours.is_new_rumour(view, event):
+        return rumours.with_receipt(view, event)
+    view = rumours.with_new_rumour(view, event)
     return _add_log_line(view, event.at_us, event.origin, KIND_RUMOUR, event.text or event.key)
 
 
@@ -556,6 +572,7 @@ def _on_messages_manipulated(view: ClusterView, event: traffic.MessagesManipulat
 HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.LabOpened: _on_lab_opened,
     events.NodeAdded: _on_node_added,
+    events.NodeForgotten: _on_node_forgotten,
     events.ProcessChanged: _on_process_changed,
     events.UnexpectedExit: _on_unexpected_exit,
     events.NodeReady: _on_node_ready,

@@ -17,7 +17,16 @@ import msgspec
 
 from cluster.core.detect.events import ShadowConvicted, SubjectSnapshot, VerdictChanged
 from cluster.core.detect.phi import DETECTORS
-from cluster.core.effects import Effect, EmitEvent, FromGossip, NodesDiscovered, OperatorCommand, ReplicaInput, Retune
+from cluster.core.effects import (
+    FORGET,
+    Effect,
+    EmitEvent,
+    FromGossip,
+    NodesDiscovered,
+    OperatorCommand,
+    ReplicaInput,
+    Retune,
+)
 from cluster.core.gossip.messages import Digest
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.gossip.snapshot import EndpointSnapshot
@@ -94,7 +103,8 @@ class GossipTracer:
     def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
         """Return the reports of the turn that the node has just taken, at time `now` on its own clock."""
         gossip = self._replica.gossip
-        is_complete = self.is_full_report_due(now)
+        # Only a full report shows that a node is no longer known.
+        is_complete = self.is_full_report_due(now) or (type(input) is OperatorCommand and input.verb == FORGET)
         # A Raft message can change the version, by starting or ending a leader term.
         own_version = gossip.version_of(gossip.node)
         if not is_complete and type(input) not in _GOSSIP_INPUTS and own_version == self._own_version:

@@ -18,6 +18,8 @@ from cluster.telemetry.view import ClusterView, NodeView
 
 def apply_sides(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
     """Return the view with the given sides. If they differ from the previous grouping, reset the drop counts."""
+    if view.forgotten:
+        sides = tuple(filter(None, (tuple(node for node in side if node in view.nodes) for side in sides)))
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_assign_sides(view.nodes, sides))
     counted = {

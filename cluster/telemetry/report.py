@@ -25,7 +25,7 @@ from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.telemetry.tuning_report import TuningReport
-from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour, SuspicionCause
+from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, SuspicionCause
 
 SUSPICIONS_REPORTED_MAX = 1_000
 VIOLATIONS_REPORTED_MAX = 200
@@ -377,9 +377,5 @@ class Reporter:
 
     def _convergence_ms(self) -> float | None:
         """Return the spread time of the newest rumour (a gossiped test value) that has reached all nodes, or None."""
-        complete = [r for r in self.view.rumours if len(r.learned) == len(self.view.nodes)]
-        return _spread_ms(complete[-1]) if complete else None
-
-
-def _spread_ms(rumour: Rumour) -> float:
-    return round((max(receipt.at_us for receipt in rumour.learned) - rumour.began_us) / 1000, 1)
+        finished = [rumour for rumour in self.view.rumours if not rumour.waiting]
+        return round(finished[-1].spread_us / 1000, 1) if finished else None

@@ -29,7 +29,15 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
         severed=tuple((link.source, link.target) for link in view.plan.links if link.cut),
         diskless=tuple(faulty_disks(view)),
         draw=draw,
+        forgotten=view.forgotten,
     )
+
+
+def current_members(view: ClusterView) -> tuple[NodeId, ...]:
+    """Return the Raft voters and learners, including those that a change in progress adds or removes."""
+    if view.group is None:
+        return view.lab.voters if view.lab else ()
+    return (*view.group.membership.members, *view.group.membership.goal)
 
 
 def find_running_leader(view: ClusterView) -> NodeId | None:

@@ -35,6 +35,8 @@ class NodeSpec(msgspec.Struct, frozen=True):
     clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
     tracing: bool = msgspec.field(default=False, name="turns")  # record the debugger's trace from startup
     reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
+    # The nodes to leave out of gossip. They keep their ports, because an outdated Raft configuration can name them.
+    forgotten: tuple[NodeId, ...] = ()
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):

@@ -61,6 +61,13 @@ class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
     node: NodeId
 
 
+class NodeForgotten(msgspec.Struct, frozen=True, array_like=True, tag="forget"):
+    """The `forget` command removed a crashed node from the lab. `NodeAdded` can bring it back."""
+
+    at_us: Micros
+    node: NodeId
+
+
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
     """The gossip and failure detector settings of all nodes, after a command that can change them.
 
@@ -114,6 +121,7 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
 ENDED_WITH_LAB = "the lab ended"
 
 ENDED_BY_CRASH = "the process was killed"
+ENDED_BY_FORGET = "the node was forgotten"
 
 
 class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
@@ -268,6 +276,7 @@ class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):
 SupervisorEvent = (
     LabOpened
     | NodeAdded
+    | NodeForgotten
     | ProcessChanged
     | UnexpectedExit
     | FaultBegan

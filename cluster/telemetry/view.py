@@ -150,7 +150,12 @@ class ClassifiedSuspicion(msgspec.Struct, frozen=True):
 
 
 class Rumour(msgspec.Struct, frozen=True):
-    """The spread of a test value by gossip. `learned` lists the nodes in the order in which they received it."""
+    """The spread of a test value by gossip. The module `rumours` says which nodes count.
+
+    Attributes:
+        learned: The nodes that have received it, in that order.
+        waiting: The nodes that it has yet to reach. Once this is empty, the rumour is finished and never changes.
+    """
 
     key: str
     origin: NodeId
@@ -158,6 +163,16 @@ class Rumour(msgspec.Struct, frozen=True):
     text: str
     began_us: Micros
     learned: tuple[RumourLearned, ...] = ()
+    waiting: tuple[NodeId, ...] = ()
+
+    @property
+    def node_count(self) -> int:
+        return len(self.learned) + len(self.waiting)
+
+    @property
+    def spread_us(self) -> Micros:
+        """The time from the start to the newest arrival."""
+        return max([receipt.at_us for receipt in self.learned], default=self.began_us) - self.began_us
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
@@ -313,6 +328,9 @@ class ClusterView(msgspec.Struct, frozen=True):
     process_changes: tuple[ProcessChange, ...] = ()
     partitions: tuple[Connectivity, ...] = ()  # the history of the network's state, including healthy periods
     traffic: TrafficView = TrafficView()  # empty unless `has_user_nodes`
+    forgotten: tuple[NodeId, ...] = ()  # the nodes that `forget` removed from `nodes`
+    # The (version, text) of the rumours that `rumours` no longer holds, by "ORIGIN KEY".
+    evicted_rumours: dict[str, tuple[int, str]] = {}
 
     @property
     def has_user_nodes(self) -> bool:

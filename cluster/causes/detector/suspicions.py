@@ -33,6 +33,7 @@ from cluster.causes.silence import PROCESS_FAULTS, faults_on, gap_claims, releva
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of
 from cluster.core.detect.events import VerdictChanged
+from cluster.core.effects import FORGET, OperatorCommand
 from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate
@@ -144,7 +145,7 @@ def explain_one_observer(
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
     if view is None or subject not in view.subjects:
         past = [] if suspicion is None else _explain_past_suspicion(trace, suspicion, subject, step)
-        return [*_explain_unknown_observer(trace, observer, step), *past]
+        return [*_explain_unknown_pair(trace, observer, subject, step), *past]
     reading, _ = describe_snapshot(view.step, observer, view.subjects[subject])
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
@@ -159,7 +160,7 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
     """Report the observer's current φ for `subject`, and explain the silence behind it."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
-        return _explain_unknown_observer(trace, observer, step)
+        return _explain_unknown_pair(trace, observer, subject, step)
     last_turn = next(trace.turns_back_from(observer, view.step))
     return [
         *describe_snapshot(view.step, observer, view.subjects[subject]),
@@ -168,10 +169,12 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
     ]
 
 
-def _explain_unknown_observer(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
-    """Explain why the observer's state is unknown: its process is down, or its trace is incomplete."""
+def _explain_unknown_pair(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> list[Claim]:
+    """Explain why there is no φ: the observer forgot the subject or is down, or its trace is incomplete."""
     if trace.process_state(observer, step) != "down":
-        return gap_claims(trace, (observer,), 0, step)
+        command = OperatorCommand(FORGET, subject)
+        forgot = next((turn for turn in trace.turns_back_from(observer, step) if turn.input == command), None)
+        return gap_claims(trace, (observer,), 0, step) if forgot is None else [build_turn_or_gap_claim(trace, forgot)]
     last_turn = next(trace.turns_back_from(observer, step), None)
     since = 0 if last_turn is None else last_turn.step
     return list(relevant_fault_claims(trace, (observer,), since, step, kinds=PROCESS_FAULTS))

@@ -9,11 +9,12 @@ The *origin* is the node that started the rumor.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import chain, islice
+from itertools import chain, islice, takewhile
 from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.claim_builders import build_turn_claim
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourLearned, RumourRelayed, RumourStarted
 from cluster.causes.gossip.obstacles import find_obstacles
@@ -23,6 +24,7 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import iter_process_history, received_message_id, reports_of, take_until_process_start
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import NodeId
+from cluster.telemetry.input_kinds import START
 from cluster.telemetry.turns import Turn
 
 _DELAYED_NODES_MAX: Final = 4  # the maximum number of nodes whose delay one answer explains
@@ -90,6 +92,7 @@ def explain_rumour(
     rumour = _Rumour(trace, *(started or seen)[-1], step)
     if targets:
         return [claim for node in targets for claim in _explain_arrival(trace, rumour, node, step)]
+    nodes = [node for node in nodes if _counts_towards_spread(trace, rumour, node, step)]
     reached = [node for node in nodes if node in rumour.infections]
     lacking = [node for node in nodes if node not in rumour.infections]
     unknown = [node for node in lacking if trace.find_gap(node, _earliest_relevant_step(rumour), step) is not None]
@@ -119,13 +122,30 @@ def _earliest_relevant_step(rumour: _Rumour) -> int:
     return 0 if rumour.start is None else rumour.start.step
 
 
+def _counts_towards_spread(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> bool:
+    """Apply the rule of `cluster.telemetry.rumours`: a node that crashed first, or started later, does not count."""
+    if rumour.start is None:
+        return True
+    if node in rumour.infections:
+        return _late_start(trace, rumour, node, rumour.infections[node][0].step) is None
+    return _late_start(trace, rumour, node, step) is None and trace.process_state(node, step) != "down"
+
+
+def _late_start(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> Turn | None:
+    """Return the last start of the node's process up to `step`, if it came after the start of the rumor."""
+    turns = takewhile(lambda turn: turn.step > rumour.first_step, trace.turns_back_from(node, step))
+    return next((turn for turn in turns if turn.input_kind == START), None)
+
+
 def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
     """Explain how and when the rumor reached `node`, or why it has not arrived by `step`."""
     infection = rumour.infections[node][0] if node in rumour.infections else None
     until = step if infection is None else infection.step
     answer = gap_claims(trace, (node,), _earliest_relevant_step(rumour), until)
     start = rumour.start
-    if start is not None and not answer and node != rumour.origin:
+    if infection is not None and (late_start := _late_start(trace, rumour, node, until)) is not None:
+        answer.append(build_turn_claim(trace, late_start))  # the time since the rumor's start would be misleading
+    elif start is not None and not answer and node != rumour.origin:
         last = infection or trace.last_turn_until(step)
         answer.append(RumourArrival(last.step, node, rumour.text, infection is not None, last.at_us - start.at_us))
     if infection is not None:

@@ -14,6 +14,7 @@ from cluster.check.invariants.gossip_sample import EndpointView, GossipSample
 from cluster.check.invariants.monitor import Handler, Monitor
 from cluster.check.violation import Violation
 from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeForgotten
 from cluster.telemetry.gossip_invariants import CONVERGENCE
 from cluster.telemetry.violations import ViolationDetail
 
@@ -48,7 +49,7 @@ class GossipConvergence(Monitor):
         self._sample_at_last_progress: dict[NodeId, GossipSample] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample}
+        return {GossipSample: self._on_sample, NodeForgotten: self._on_node_forgotten}
 
     @property
     def is_converged(self) -> bool:
@@ -63,6 +64,13 @@ class GossipConvergence(Monitor):
     def restart_measurement(self) -> None:
         """Reset the count of rounds without progress, so that a fault active after `begin` causes no false alarm."""
         self._sample_at_last_progress.clear()
+
+    def _on_node_forgotten(self, event: NodeForgotten) -> None:
+        self._missing_peers = {
+            observer: [peer for peer in peers if peer != event.node]
+            for observer, peers in self._missing_peers.items()
+            if observer != event.node
+        }
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:
         missing_before = self._missing_peers.pop(sample.node, None)
@@ -82,7 +90,7 @@ class GossipConvergence(Monitor):
             last is None
             or last.epoch != sample.epoch
             or len(missing) < len(missing_before)
-            or any(sample.views[node].key_progress > last.views[node].key_progress for node in sample.views)
+            or any(view.key_progress > last.views.get(node, view).key_progress for node, view in sample.views.items())
         ):
             self._sample_at_last_progress[sample.node] = sample
             return None

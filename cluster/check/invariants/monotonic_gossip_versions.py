@@ -20,6 +20,7 @@ from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Violation
 from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeForgotten
 from cluster.telemetry.gossip_invariants import MONOTONIC_VERSIONS
 from cluster.telemetry.violations import ViolationDetail
 
@@ -33,9 +34,13 @@ class MonotonicGossipVersions(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._previous: dict[NodeId, GossipSample] = {}
+        self._forgotten: set[NodeId] = set()  # including the nodes that were added again
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample}
+        return {GossipSample: self._on_sample, NodeForgotten: self._on_node_forgotten}
+
+    def _on_node_forgotten(self, event: NodeForgotten) -> None:
+        self._forgotten.add(event.node)
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:
         node = sample.node
@@ -58,6 +63,8 @@ class MonotonicGossipVersions(Monitor):
             return self._report_regression(previous, sample, node, evidence)
         for subject, after in sample.views.items():
             before = previous.views.get(subject, after)
+            if not after.generation and subject in self._forgotten:
+                continue  # the observer forgot the node, and learned that it was added again, between the two samples
             if after.liveness < before.liveness or after.key_progress < before.key_progress:
                 evidence = f"the state of {subject} on {node} regressed from {before.describe()} to {after.describe()}"
                 return self._report_regression(previous, sample, subject, evidence)

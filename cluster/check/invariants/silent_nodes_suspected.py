@@ -107,7 +107,13 @@ class SilentNodesSuspected(Monitor):
             if subject == sample.node:
                 continue
             before = previous.views.get(subject, view)
-            if view.liveness != before.liveness or subject not in observer.silent_since:
+            if not view.generation or subject not in previous.views:
+                observer.has_advanced.discard(subject)  # a forgotten node that is added again has a new grace period
+            if (
+                view.liveness != before.liveness
+                or subject not in observer.silent_since
+                or subject not in previous.views
+            ):
                 observer.silent_since[subject] = sample
                 if before.generation and view.liveness > before.liveness:
                     observer.has_advanced.add(subject)

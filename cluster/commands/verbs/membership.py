@@ -1,4 +1,4 @@
-"""Commands for leadership transfer, membership changes and gossip rumors.
+"""Commands for leadership transfer, membership changes and gossip.
 
 Each class is a parsed command, such as `transfer n2`. Its `canonical` method formats it as a command line again. A
 `NodeCommand` has the field `targets`, which names the nodes that the command acts on.
@@ -6,8 +6,14 @@ Each class is a parsed command, such as `transfer n2`. Its `canonical` method fo
 
 from __future__ import annotations
 
+import re
+from typing import Self
+
+import msgspec
+
 from cluster.commands.command import BaseCommand, NodeCommand
 from cluster.commands.line_reader import Line, parse_target_list, take_targets
+from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import (
     ANY_NON_VOTER,
@@ -20,6 +26,10 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
 
 _RUMOUR_CHARS_MAX = 200
+_ONE_NODE = r"n[1-9][0-9]*|leader(?:\+[0-9]+)?|followers\.[0-9]+"
+# The origin comes first, so that a text such as "hello from n1" is never taken apart.
+_ORIGIN = re.compile(rf"from\s+(?:{_ONE_NODE}|any)(?:\s+(?!,)|\Z)", re.IGNORECASE)
+_MISPLACED_ORIGIN = re.compile(rf"(?:(?:(?P<text>.*)\s+)?(?:from|at|on)\s+)?(?P<origin>{_ONE_NODE})", re.IGNORECASE)
 
 
 class Transfer(NodeCommand, frozen=True):
@@ -58,13 +68,44 @@ class Replace(NodeCommand, frozen=True):
         return f"replace {self.targets_text} {self.node}"
 
 
-class Rumour(BaseCommand, frozen=True):
-    """Sends a text to one node, which spreads it by gossip."""
-
-    text: str = ""
+class Forget(NodeCommand, frozen=True):
+    """Removes crashed non-members from gossip and from the lab, like Cassandra's `nodetool removenode`."""
 
     def canonical(self) -> str:
-        return f"rumour {self.text}".rstrip()
+        return f"forget {self.targets_text}"
+
+
+class Rumour(BaseCommand, frozen=True):
+    """Sends a text to one node, which spreads it by gossip. `origin` is that node, or "" for a random one."""
+
+    text: str = ""
+    origin: str = ""
+
+    def canonical(self) -> str:
+        # `from any` keeps a text that itself starts with "from n5" from being read as an origin.
+        origin = self.origin or ("any" if _ORIGIN.match(self.text) else "")
+        return " ".join(filter(None, ("rumour", origin and f"from {origin}", self.text)))
+
+    def target_expressions(self) -> tuple[Targets, ...]:
+        return ((self.origin,),) if self.origin else ()
+
+    def resolved(self, roster: Roster) -> Self:
+        if not self.origin:
+            return self
+        (node,) = resolve((self.origin,), roster)
+        if node not in roster.running:
+            state, remedy = ("down", "restart") if node in roster.down else ("paused", "resume")
+            raise UsageError(f"{node} is {state} and cannot start a rumor: run '{remedy} {node}', or name another node")
+        return msgspec.structs.replace(self, origin=node)
+
+    @property
+    def origin_hint(self) -> str:
+        """A note to append to the response if the text looks like an attempt to choose the origin, or ""."""
+        found = None if self.origin else _MISPLACED_ORIGIN.fullmatch(self.text)
+        if found is None:
+            return ""
+        command = " ".join(filter(None, ("rumor from", found["origin"], found["text"])))
+        return f" (to choose the origin, use '{command}')"
 
 
 def _parse_transfer(line: Line) -> Transfer:
@@ -97,6 +138,10 @@ def _parse_remove(line: Line) -> Remove:
     return line.end_with(Remove(take_targets(line)))
 
 
+def _parse_forget(line: Line) -> Forget:
+    return line.end_with(Forget(take_targets(line)))
+
+
 def _parse_replace(line: Line) -> Replace:
     old = parse_target_list(line, line.take(line.dialect.target_noun))
     if line.words and line.words[0].key in ("with", "by"):
@@ -108,10 +153,14 @@ def _parse_replace(line: Line) -> Replace:
 
 
 def _parse_rumour(line: Line) -> Rumour:
+    origin = ""
+    if _ORIGIN.match(line.remainder()):
+        line.words.pop(0)
+        (origin,) = parse_target_list(line, line.words.pop(0))
     text = line.remainder()
     if len(text) > _RUMOUR_CHARS_MAX:
         raise UsageError(f"rumor too long: {len(text)} characters (maximum {_RUMOUR_CHARS_MAX})")
-    return Rumour(text)
+    return Rumour(text, "" if origin == "any" else origin)
 
 
 VERBS = (
@@ -156,13 +205,23 @@ VERBS = (
         example="replace n3 n6",
     ),
     Verb(
+        verb="forget",
+        read=_parse_forget,
+        usage="forget T",
+        group="protocol",
+        words=(ANY_TARGET,),
+        help="Remove crashed nodes from gossip and from the lab, after 'remove'.",
+        undo="add the nodes again",
+        example="forget n5",
+    ),
+    Verb(
         verb="rumour",
         display_name="rumor",
         read=_parse_rumour,
-        usage="rumor [TEXT]",
+        usage="rumor [from T] [TEXT]",
         group="protocol",
         danger=DANGER_NONE,
-        help="Send a rumor to one node and watch it spread by gossip.",
+        help="Send a rumor to T, or to a random node, and watch it spread by gossip.",
         example="rumor deploy v2",
     ),
 )

@@ -84,6 +84,11 @@ class FailureDetector:
             self._start_monitoring(name, now)
         self._due_us = min(self._due_us, now)
 
+    def unwatch(self, subject: NodeId) -> None:
+        """Stop monitoring a node, and discard its heartbeat history."""
+        self._watched_nodes = tuple([name for name in self._watched_nodes if name != subject])
+        self._subjects.pop(subject, None)
+
     def record_local_pause(self, gap_us: Micros, now: Micros) -> None:
         """Record that this process has just resumed from a pause of `gap_us`.
 

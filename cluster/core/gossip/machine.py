@@ -75,6 +75,8 @@ class Gossip:
         dice: The random number generator.
         seeds: Nodes that are also contacted occasionally, so that disconnected groups of nodes find each other.
         nodes_max: The maximum number of known nodes.
+        is_closed: Whether to accept only the state of `members` and of nodes passed to `add_peers`. A removed node
+            then stays removed even after its quarantine, however long a peer keeps mentioning it.
         datagram_bytes_max: The transport's size limit for a whole message, which must fit `policy.mtu_bytes` of deltas
             and one digest per node. The default is `DATAGRAM_BYTES_MAX`, enlarged if `nodes_max` exceeds `NODES_MAX`.
     """
@@ -90,6 +92,7 @@ class Gossip:
         *,
         nodes_max: int = NODES_MAX,
         datagram_bytes_max: int | None = None,
+        is_closed: bool = False,
     ) -> None:
         if datagram_bytes_max is None:
             datagram_bytes_max = DATAGRAM_BYTES_MAX + max(0, nodes_max - NODES_MAX) * DIGEST_BYTES_MAX
@@ -97,6 +100,7 @@ class Gossip:
             "deltas and digests share a datagram"
         )
         self._nodes_max = nodes_max
+        self._is_closed = is_closed
         self.node = node
         self.rounds = 0
         self.refused = 0  # how often a node or generation was rejected
@@ -396,6 +400,7 @@ class Gossip:
             endpoint is not self._own_state
             and valid_name
             and not quarantined
+            and (not self._is_closed or node in self._peers)
             and not full
             and generation <= base + GENERATION_LEAP_MAX
         )

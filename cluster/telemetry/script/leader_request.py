@@ -12,7 +12,7 @@ from cluster.commands import model
 from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.roster import build_roster, find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
 
@@ -95,7 +95,12 @@ class LeaderRequest:
                 else f"{target} was elected in the meantime"
             )
         assert view.group is not None, "the change is complete"
-        return f"{'committed' if self._sent_to else 'nothing to change'}: voters {view.group.membership}"
+        result = f"{'committed' if self._sent_to else 'nothing to change'}: voters {view.group.membership}"
+        removed = () if isinstance(self.command, model.Add) else self.command.targets
+        # A crash counts at once, before the process has exited.
+        crashed = [node for each in view.faults.values() if each.fault.kind == "crash" for node in each.fault.targets]
+        down = ",".join([node for node in removed if node in (*crashed, *build_roster(view).down)])
+        return f"{result}; to remove {down} from gossip too, run 'forget {down}'" if down else result
 
     def _describe_timeout(self, view: ClusterView) -> str:
         timeout = format_duration(COMMAND_TIMEOUT_US)

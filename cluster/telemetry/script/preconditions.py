@@ -14,6 +14,7 @@ from collections.abc import Container, Sequence, Sized
 
 from cluster.commands import model
 from cluster.commands.roster import Roster
+from cluster.commands.targets import format_targets
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.telemetry.command_outcome import AlreadySatisfied
@@ -97,6 +98,19 @@ def check_replace(change: model.Replace, view: ClusterView) -> None:
     initial_voters = view.lab.voters if view.lab else ()
     if change.targets[0] not in (future_voters(view.group.membership) if view.group else initial_voters):
         raise UsageError(f"cannot replace {change.targets[0]}: it is not a voter")
+
+
+def check_forget(forget: model.Forget, down: Container[NodeId], members: Container[NodeId]) -> None:
+    """Raise `UsageError` unless every target is down and is not one of the Raft `members`."""
+    running = [node for node in forget.targets if node not in down]
+    remaining = [node for node in forget.targets if node in members]
+    crash = f"'crash {format_targets(tuple(running))}'"
+    remove = f"'remove {format_targets(tuple(remaining))}'"
+    if running:
+        steps = f"{remove} and {crash}" if remaining else crash
+        raise UsageError(f"{_subject_with_verb(running)} not down: run {steps} first")
+    if remaining:
+        raise UsageError(f"{_subject_with_verb(remaining)} still in the Raft membership: run {remove} first")
 
 
 def _subject_with_verb(nodes: Sequence[NodeId]) -> str:

@@ -113,7 +113,7 @@ BYSTANDERS = (
     ],
 )
 def test_fault_that_did_not_affect_the_messages_is_not_cited(question, faults):
-    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=(*BYSTANDERS, "at 1.6 rumour tea")))
+    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=(*BYSTANDERS, "at 1.5 rumour from n2 tea")))
     assert [claim.fault for claim in only(ask(question, debugger=debugger), claims.FaultStarted)] == faults
 
 
@@ -181,6 +181,15 @@ def test_rumor_that_is_still_spreading_lists_the_missing_nodes():
     spread, *causes = ask("to 2s", "why rumor")
     assert spread.missing == ("n3", "n7")
     assert faults_in(causes) == {PAUSE, ISOLATION}
+
+
+def test_node_that_crashed_before_the_rumor_arrived_does_not_count():
+    debugger = finished_debugger(replace(SETUP, nodes=5, schedule=("at 1 crash n5 for 1s", "at 1.5 rumour from n2")))
+    during, after = (ask(f"to {time}", "why rumor", debugger=debugger) for time in ("1.9s", "3s"))
+    assert (during[0].reached, during[0].missing) == (("n1", "n2", "n3", "n4"), ())
+    assert [replace(after[0], step=0), *after[1:]] == [replace(during[0], step=0), *during[1:]]
+    started, *causes = ask("why rumor at n5", debugger=debugger)
+    assert (started.input, faults_in(causes)) == (claims.StartInput(), {1})
 
 
 def test_why_node_lists_only_its_current_faults():

@@ -103,12 +103,15 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Reset: st.just(model.Reset()),
     model.Transfer: st.builds(model.Transfer, targets),
     model.Add: st.builds(model.Add, new_nodes, st.booleans()),
+    model.Forget: st.builds(model.Forget, targets),
     model.Remove: st.builds(model.Remove, targets),
     model.Replace: st.builds(model.Replace, targets, new_nodes.map(lambda nodes: nodes[0])),
     model.Put: st.builds(model.Put, words, texts),
     model.Get: st.builds(model.Get, words, st.sampled_from(READ_MODES)),
     model.Workload: st.builds(model.Workload, st.one_of(st.none(), st.integers(0, 100_000))),
-    model.Rumour: st.builds(model.Rumour, st.one_of(st.just(""), texts)),
+    model.Rumour: st.builds(
+        model.Rumour, st.one_of(st.sampled_from(("", "from n2 x")), texts), st.sampled_from(("", "n3", "leader"))
+    ),
     model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
     model.Repeat: st.tuples(

@@ -59,7 +59,7 @@ NODES = ["n1", "n2", "n3"]
         ("set nonsense ", []),
         ("every ", ["1s", "3s", "5s", "10s", "30s"]),
         ("every 5s pau", ["pause"]),
-        ("every 5s f", ["freeze", "for"]),
+        ("every 5s f", ["freeze", "forget", "for"]),
         ("every 5s for ", ["1s", "3s", "5s", "10s", "30s"]),
         ("every 5s for 30s pause n", NODES),
         ("expect no ", ["leader", "writes"]),

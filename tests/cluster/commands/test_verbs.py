@@ -37,6 +37,7 @@ PROMISED = [
     "transfer",
     "add",
     "remove",
+    "forget",
     "replace",
     "put",
     "get",

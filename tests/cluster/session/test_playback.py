@@ -392,7 +392,6 @@ def test_checkpoint_count_is_bounded(tmp_path: Path) -> None:
         state("n1", 1_150_000, role="king"),
         process("n1", "upp", 1_150_000),
         FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n1", "n3"),)),
-        FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n2"),)),
         FaultPlanChanged(1_150_000, FaultPlan(), (("n1", "n2", "n3", "n4"),)),
         MembershipReported("n1", 1_150_000, 1, 1, Membership(("n1", "n9")), is_committed=True),
         NodeAdded(1_150_000, "\x1b[31m"),

@@ -228,10 +228,34 @@ async def test_transfer_moves_leadership(labs: Labs) -> None:
 
 async def test_rumour_reaches_every_node(labs: Labs) -> None:
     lab = await labs.open()
-    await lab.order("rumour the tea is ready")
+    await lab.order("rumour from n2 the tea is ready")
     await lab.until(
-        lambda view: any(told.text == "the tea is ready" and len(told.learned) == 3 for told in view.rumours)
+        lambda view: any(
+            (told.text, told.origin, len(told.learned)) == ("the tea is ready", "n2", 3) for told in view.rumours
+        )
     )
+
+
+def _peers(view: ClusterView, node: str) -> dict[str, int]:
+    """Return the generation of each peer that the node last reported."""
+    state = view.nodes[node].state
+    return {peer.node: peer.generation for peer in state.peer_statuses} if state else {}
+
+
+@pytest.mark.parametrize("comeback", ["add n3", "reset"])
+async def test_forgotten_node_stays_away_until_it_is_added_or_the_lab_is_reset(labs: Labs, comeback: str) -> None:
+    lab = await labs.open()
+    await lab.order("crash n3")
+    assert "run 'remove n3' first" in (await lab.ask("forget n3")).answer
+    assert "run 'forget n3'" in (await lab.ask("remove n3")).answer
+    await lab.order("forget n3")
+    await lab.order("crash n2 for 100ms")
+    await lab.until(lambda view: view.nodes["n2"].epoch == 2 and _peers(view, "n2") == {"n1": 1})
+    assert (list(lab.view.nodes), lab.view.faults) == (["n1", "n2"], {})
+    await lab.until(lambda view: find_running_leader(view) is not None)
+    await lab.order(comeback)
+    await lab.until(lambda view: _peers(view, "n1").get("n3") == _peers(view, "n2").get("n3") == 2)
+    assert not [check for check in lab.view.checks.values() if check.state == "violated"]
 
 
 @pytest.mark.exhaustive

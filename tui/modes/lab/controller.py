@@ -186,7 +186,12 @@ class LabController(Controller):
             case "freeze" | "to-leader" if view.frozen if action.name == "freeze" else view.freeze_condition:
                 self.validate_and_send("resume")
             case _:
-                self.validate_and_send(action.command.format(T=target_list))
+                self.validate_and_send(self._build_command(action, target_list))
+
+    def _build_command(self, action: Action, target_list: str) -> str:
+        if action.name == "rumour" and self._state.selected_node in self._roster.running:
+            return f"rumor from {self._state.selected_node}"
+        return action.command.format(T=target_list)
 
     def _toggle_keyboard_lock(self) -> None:
         """Disable or re-enable the keys that inject faults."""

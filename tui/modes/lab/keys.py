@@ -210,7 +210,7 @@ ACTIONS: tuple[Action, ...] = (
         label="Rumor",
         command="rumor",
         role="operator",
-        description="Start a rumor at one node. Screen 3 shows how gossip spreads it.",
+        description="Start a rumor at the selected node, if it is running. Screen 3 shows how gossip spreads it.",
         keywords="watch gossip spread a rumor",
     ),
     Action(

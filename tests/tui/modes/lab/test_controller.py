@@ -101,7 +101,7 @@ class Bench:
         (("p", "enter"), "partition n3,n4 | rest"),
         (("space", "p", "enter"), "partition n1 | rest"),
         (("t",), "transfer n1"),
-        (("n",), "rumor"),
+        (("n",), "rumor from n1"),
         (("u",), "undo"),
         (("h",), "heal n1"),
         (("H",), "heal"),
@@ -142,6 +142,13 @@ def test_why_on_the_command_line_points_to_the_timeline() -> None:
     bench.type("Why n3 suspected")
     dashboard = bench.press("enter")
     assert (dashboard.sent, dashboard.said) == ([], [DEBUGGER_QUERY_HINT])
+
+
+@pytest.mark.parametrize(("process", "text"), [("up", "rumor from n3"), ("paused", "rumor"), ("down", "rumor")])
+def test_rumor_starts_at_the_selected_node_if_it_runs(process: str, text: str) -> None:
+    view = healthy()
+    view = replace(view, nodes={**view.nodes, "n3": replace(view.nodes["n3"], process=process)})
+    assert Bench(view, selected_node="n3").press("n").sent == [text]
 
 
 def test_freeze_on_leader_key_cancels() -> None:

@@ -39,12 +39,13 @@ CELL_GLYPHS = {
     "cut": ("╳", "/", "warn"),
     "paused": ("‖", "=", "paused"),
     "dead": ("✖", "x", "dead"),
+    "uncounted": (" ", " ", "dim"),  # started after the rumor, or crashed before receiving it
 }
 LEGEND_LABELS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
 # From this pane width, the summary also says how many rounds gossip would need if nodes only pushed and never pulled.
 PUSH_ONLY_WIDTH_MIN = 105
 # In a narrow pane, several nodes share a column. It shows whichever of their states comes first in this list.
-STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
+STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin", "uncounted")
 
 
 class RumourSpread(NamedTuple):
@@ -116,7 +117,7 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
     began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
     current_round = max(0, (view.now_us - rumour.began_us) // interval)
-    last = newest if len(learned) >= len(view.nodes) else max(newest, current_round)
+    last = max(newest, current_round) if rumour.waiting else newest
     return RumourSpread(rumour, interval, fanout, learned, min(began, default=view.now_us + 1), last)
 
 
@@ -170,9 +171,9 @@ def _render_round(
             cells.append((align_in_column(plain if ui.ascii else shape, layout.column_width), style))
     informed = sum(arrival_round <= round_number for arrival_round, _ in spread.receipts.values())
     spans: list[Span] = [(f"{round_number:>4}".ljust(ROUND_LABEL_WIDTH), "axis"), *merge_spans(cells)]
-    spans += [(f"  {informed:>2}/{len(view.nodes):<2}", "title")]
+    spans += [(f"  {informed:>2}/{spread.rumour.node_count:<2}", "title")]
     return spans + _render_progress_bar(
-        view, ui, spread, round_number, informed, width - ROUND_LABEL_WIDTH - layout.width - 8
+        ui, spread, round_number, informed, width - ROUND_LABEL_WIDTH - layout.width - 8
     )
 
 
@@ -187,17 +188,19 @@ def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, ro
     origin = view.nodes.get(spread.rumour.origin)
     if node.process in ("paused", "down") and node.since_us <= end_us:
         return "dead" if node.process == "down" else "paused"
+    if learned is None and node_id not in spread.rumour.waiting:
+        return "uncounted"
     is_other_side = origin is not None and node.side != origin.side
     return "cut" if is_other_side and spread.partitioned_since_us <= end_us else "not"
 
 
 def _render_progress_bar(
-    view: ClusterView, ui: UiState, spread: RumourSpread, round_number: int, informed_count: int, max_width: int
+    ui: UiState, spread: RumourSpread, round_number: int, informed_count: int, max_width: int
 ) -> list[Span]:
     """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
     if max_width < 8:
         return []
-    nodes = len(view.nodes)
+    nodes = spread.rumour.node_count
     curve = expected_spread(nodes, spread.fanout)
     expected_count = curve[min(round_number, len(curve) - 1)]
     bar_width = min(20, max_width - 2)
@@ -226,7 +229,7 @@ def _describe_transfers(spread: RumourSpread, round_number: int, max_width: int)
 
 
 def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list[list[Span]]:
-    nodes = len(view.nodes)
+    nodes = spread.rumour.node_count
     informed = len(spread.receipts)
     fanout = spread.fanout
     rounds = len(expected_spread(nodes, fanout)) - 1
@@ -234,18 +237,13 @@ def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list
     if width >= PUSH_ONLY_WIDTH_MIN:
         model += f". Push-only gossip would need at least {count(min_push_rounds(nodes, fanout), 'round')}"
     newest = max((number for number, _ in spread.receipts.values()), default=0)
-    if informed >= nodes:
-        elapsed_us = max(report.at_us for report in spread.rumour.learned) - spread.rumour.began_us
-        late = newest > rounds * 1.5
-        return [
-            [
-                (
-                    f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(elapsed_us)}); {model}.",
-                    "warn" if late else "good",
-                )
-            ]
-        ]
-    missing = [node for node in sorted_by_side(view, view.nodes) if node not in spread.receipts]
+    if not spread.rumour.waiting:
+        text = f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(spread.rumour.spread_us)}); {model}."
+        lines: list[list[Span]] = [[(text, "warn" if newest > rounds * 1.5 else "good")]]
+        if uncounted := [node for node in view.nodes if node not in spread.receipts]:
+            lines.append([(f"Not counted: {join_names(uncounted, 5)} (down, or started later).", "dim")])
+        return lines
+    missing = sorted_by_side(view, spread.rumour.waiting)
     return [
         [(f"Reached {informed} of {nodes} nodes in {count(spread.last_round, 'round')}; {model}.", "")],
         [(f"Not reached: {_describe_unreached(view, spread, missing)}.", "warn")],
@@ -258,9 +256,11 @@ def _describe_unreached(view: ClusterView, spread: RumourSpread, missing: list[N
     origin = view.nodes.get(spread.rumour.origin)
     for name in missing:
         node = view.nodes[name]
-        if node.process in ("paused", "down"):
-            reason = node.process
-        elif is_partitioned(view) and origin is not None and node.side != origin.side:
+        if origin is None:
+            reason = f"origin {spread.rumour.origin} forgotten"
+        elif node.process == "paused":
+            reason = "paused"
+        elif is_partitioned(view) and node.side != origin.side:
             reason = f"partitioned, side {side_letter(node.side)}"
         else:
             reason = "still spreading"
@@ -271,5 +271,6 @@ def _describe_unreached(view: ClusterView, spread: RumourSpread, missing: list[N
 def _render_legend(ui: UiState) -> list[Span]:
     spans: list[Span] = []
     for state, (shape, plain, style) in CELL_GLYPHS.items():
-        spans += [(plain if ui.ascii else shape, style), (f" {LEGEND_LABELS.get(state, state)}  ", "dim")]
+        if shape.strip():
+            spans += [(plain if ui.ascii else shape, style), (f" {LEGEND_LABELS.get(state, state)}  ", "dim")]
     return spans

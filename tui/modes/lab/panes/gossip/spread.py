@@ -57,11 +57,11 @@ def _render_lag_row(view: ClusterView) -> Row:
 
 def _render_rumour_rows(view: ClusterView, ui: UiState, spread: RumourSpread, width: int, height: int) -> list[Row]:
     rumor = spread.rumour
-    total = len(view.nodes)
-    missing = [node for node in view.nodes if node not in spread.receipts]
+    total = rumor.node_count
+    missing = list(rumor.waiting)
     reached = f"{total - len(missing)}/{total} nodes"
     if not missing:
-        reached += f" in {duration(max(report.at_us for report in rumor.learned) - rumor.began_us)}"
+        reached += f" in {duration(rumor.spread_us)}"
     lines = [_render_labelled_row("rumor", (f"from {rumor.origin}: ", ""), (reached, "warn" if missing else "good"))]
     footer = (
         wrap_to_rows(join_names(missing), width, "warn", prefix=" waiting".ljust(LABEL_WIDTH), lines_max=1)
@@ -72,16 +72,14 @@ def _render_rumour_rows(view: ClusterView, ui: UiState, spread: RumourSpread, wi
     free_rows = height - len(lines) - len(footer)
     bar_width = max(BAR_WIDTH_MIN, min(BAR_WIDTH_MAX, width - ROUND_TEXT_WIDTH))
     lines += [
-        _render_round(view, ui, spread, number, bar_width, width)
+        _render_round(ui, spread, number, bar_width, width)
         for number in (numbers[-free_rows:] if free_rows > 0 else [])
     ]
     return lines + footer
 
 
-def _render_round(
-    view: ClusterView, ui: UiState, spread: RumourSpread, round_number: int, bar_width: int, width: int
-) -> Row:
-    total = len(view.nodes)
+def _render_round(ui: UiState, spread: RumourSpread, round_number: int, bar_width: int, width: int) -> Row:
+    total = spread.rumour.node_count
     reached = sum(arrival <= round_number for arrival, _ in spread.receipts.values())
     new = [node for node, (arrival, _) in spread.receipts.items() if arrival == round_number]
     progress = f" {reached}/{total} "

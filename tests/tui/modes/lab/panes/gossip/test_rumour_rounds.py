@@ -5,7 +5,10 @@ from __future__ import annotations
 import itertools
 
 import pytest
+from msgspec.structs import replace
 
+from cluster.telemetry.events import NodeAdded
+from cluster.telemetry.fold import fold_all
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import joined_text, line_with, lines
@@ -45,7 +48,7 @@ def test_unreachable_nodes_are_shown_with_reason() -> None:
     rows = rumour_rounds.rows(sample.stopped_wave(), UiState(), 118, 16)
     last = line_with(rows, "   5 ")
     assert (last.count("╳"), last.count("‖"), last.count("✖")) == (3, 1, 1)
-    assert "n4, n9 and n10 (partitioned, side B); n11 (paused); n12 (down)." in joined_text(rows)
+    assert "n4, n9 and n10 (partitioned, side B); n11 (paused)." in joined_text(rows)
 
 
 def test_a_finished_wave_is_measured_against_the_model() -> None:
@@ -53,6 +56,16 @@ def test_a_finished_wave_is_measured_against_the_model() -> None:
     assert (
         "all 50 nodes in 3 rounds (264 ms); expected 3 rounds. Push-only gossip would need at least 3 rounds." in text
     )
+
+
+def test_late_joiner_does_not_change_a_finished_wave() -> None:
+    view = sample.full_wave()
+    rumour = view.rumours[-1]
+    late_us = view.now_us + 30_000_000
+    view = fold_all(view, [NodeAdded(late_us, "n51"), replace(rumour.learned[-1], node="n51", at_us=late_us)])
+    text = joined_text(rumour_rounds.rows(view, UiState(), 118, 16))
+    assert "all 50 nodes in 3 rounds (264 ms)" in text
+    assert "Not counted: n51" in text
 
 
 def test_fifty_nodes_fit_into_eighty_columns_one_cell_each() -> None:

@@ -21,8 +21,8 @@ def test_each_round_shows_the_nodes_reached() -> None:
 @pytest.mark.parametrize("height", [4, 6, 12])
 def test_nodes_without_the_rumor_are_listed_last(height: int) -> None:
     rows = spread.rows(sample.stopped_wave(), UiState(), 48, height)
-    assert "7/12" in line_with(rows, "rumor")
-    assert lines(rows)[-1].endswith("n4, n9, n10, n11 and n12")
+    assert "7/11" in line_with(rows, "rumor")
+    assert lines(rows)[-1].endswith("n4, n9, n10 and n11")  # n12 is down
 
 
 def test_partition_shows_split_membership_and_heartbeat_lag() -> None:

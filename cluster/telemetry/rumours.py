@@ -1,0 +1,73 @@
+"""Tracks the spread of rumours in a `ClusterView`.
+
+A rumour's spread is measured over the processes that exist when it starts. A paused or partitioned node delays it. A
+node that crashes before it receives the rumour, or that starts later, does not count: it gets the rumour as part of
+catching up, which says nothing about the speed of gossip.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.core.replica import RUMOURS_MAX as RUMOURS_PER_NODE_MAX
+from cluster.core.types import NODES_MAX, NodeId
+from cluster.telemetry.bounded import keep_newest
+from cluster.telemetry.events import RumourLearned
+from cluster.telemetry.view import RUMOURS_MAX, ClusterView, Rumour
+
+_EVICTED_MAX: Final = NODES_MAX * RUMOURS_PER_NODE_MAX
+
+
+def is_new_rumour(view: ClusterView, event: RumourLearned) -> bool:
+    """Check whether `event` is the first report of a rumour. The origin's own report need not arrive first."""
+    known = _find_rumour(view, event)
+    if event.node == event.origin:
+        # An origin that has restarted uses the same keys and versions again.
+        return known is None or any(receipt.node == event.origin for receipt in known.learned)
+    return known is None and view.evicted_rumours.get(_slot_name(event)) != (event.version, event.text)
+
+
+def with_new_rumour(view: ClusterView, event: RumourLearned) -> ClusterView:
+    """Add the rumour of which `event` is the first report, and evict the oldest one if there are too many."""
+    waiting = tuple([name for name, node in view.nodes.items() if node.process != "down" and name != event.node])
+    rumours = (
+        *view.rumours,
+        Rumour(event.key, event.origin, event.version, event.text, event.at_us, (event,), waiting),
+    )
+    evicted = {_slot_name(rumour): (rumour.version, rumour.text) for rumour in rumours[:-RUMOURS_MAX]}
+    return replace(
+        view,
+        rumours=rumours[-RUMOURS_MAX:],
+        evicted_rumours=keep_newest(view.evicted_rumours | evicted, _EVICTED_MAX),
+    )
+
+
+def with_receipt(view: ClusterView, event: RumourLearned) -> ClusterView:
+    """Record that a known rumour has reached a node, if that node counts."""
+    known = _find_rumour(view, event)
+    if known is None or event.node not in known.waiting:
+        return view
+    updated = replace(_without_node(known, event.node), learned=(*known.learned, event))
+    return replace(view, rumours=tuple([updated if rumour is known else rumour for rumour in view.rumours]))
+
+
+def without_crashed_node(view: ClusterView, node: NodeId) -> ClusterView:
+    """Stop waiting for any rumour to reach `node`."""
+    return replace(view, rumours=tuple([_without_node(rumour, node) for rumour in view.rumours]))
+
+
+def _without_node(rumour: Rumour, node: NodeId) -> Rumour:
+    return replace(rumour, waiting=tuple([other for other in rumour.waiting if other != node]))
+
+
+def _find_rumour(view: ClusterView, event: RumourLearned) -> Rumour | None:
+    wanted = (event.origin, event.key, event.version, event.text)
+    return next(
+        (each for each in reversed(view.rumours) if (each.origin, each.key, each.version, each.text) == wanted), None
+    )
+
+
+def _slot_name(rumour: Rumour | RumourLearned) -> str:
+    return f"{rumour.origin} {rumour.key}"
