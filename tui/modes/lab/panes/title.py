@@ -18,11 +18,14 @@ from tui.widgets.tabs import title_width, waiting_badge, with_tabs
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the title row: the status parts that fit on the left, and the tabs on the right."""
-    parts = _build_parts(view, ui)
+    parts = sorted(_build_parts(view, ui), key=lambda part: part.priority)
     essential = [part for part in parts if part.priority <= ESSENTIAL_PRIORITY_MAX]
     separator = " │ "
     left: list[Span] = [(" ", ""), ("╱╱ ", "accent")]
     free_width = title_width(ui, width)
+    # Reserve no space for a part that cannot fit even when every part is in its shortest form.
+    while essential and _joined_width([part.variants[-1] for part in essential], "│") >= free_width:
+        parts = essential = essential[:-1]
     if width_of(left) + _joined_width([part.variants[0] for part in essential], separator) > free_width:
         left = left[:1]
     if width_of(left) + _joined_width([part.variants[-1] for part in essential], separator) > free_width:
@@ -56,9 +59,8 @@ class TitlePart(NamedTuple):
 ESSENTIAL_PRIORITY_MAX = 4
 
 
-def _fit_parts(parts: list[TitlePart], free_width: int, separator_width: int) -> list[tuple[int, list[Span]]]:
+def _fit_parts(ordered: list[TitlePart], free_width: int, separator_width: int) -> list[tuple[int, list[Span]]]:
     """Return (position, spans) for the parts that fit. A part is shortened if an essential part needs the space."""
-    ordered = sorted(parts, key=lambda part: part.priority)
     reserved = sum(
         separator_width + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY_MAX
     )

@@ -41,6 +41,11 @@ def test_pace_and_breakpoint_fit_small_terminal() -> None:
     assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, freeze_condition=""), ui_state(), 80, 1)[0]
 
 
+def test_clock_takes_the_space_of_a_part_that_cannot_fit() -> None:
+    view = replace(sample.healthy(), plan=FaultPlan(pace=0.25))
+    assert lines(title.rows(view, ui_state(), 80, 1))[0].startswith(" LIVE 02:41 │ PACE 1/4  ")
+
+
 def test_title_shows_live_frozen_or_stopped() -> None:
     view = sample.healthy()
     assert "LIVE t+" in told(view)
