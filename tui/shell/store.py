@@ -17,6 +17,8 @@ from typing import TypeVar, cast
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands import parse
+from cluster.commands.model import Rumour
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
@@ -30,7 +32,7 @@ from tui.state import ModeView, StatusText, UiState
 UNANSWERED_COMMANDS_MAX = 64
 # A command's response is shown even on success if the command's group or its verb is listed here.
 _INFORMATIVE_GROUPS = ("data", "messages")
-_INFORMATIVE_VERBS = ("restart", "keep", "every", "expect")
+_INFORMATIVE_VERBS = ("restart", "keep", "every", "expect", "remove", "replace")
 
 # Given the UI state before and after a change, returns the state to keep.
 Reconciler = Callable[[UiState, UiState], UiState]
@@ -161,6 +163,9 @@ class Store:
         undoable = verb is not None and verb.lasts and event.ok
         asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
+        if event.ok and verb is not None and verb.verb == "rumour":
+            rumour = parse(text)
+            asked = isinstance(rumour, Rumour) and bool(rumour.origin_hint)
         message_includes_command = verb is not None and verb.group == "messages"
         return CommandResponse(text, event.ok, event.answer, undoable, asked, message_includes_command)
 

@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+import pytest
+
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import build_roster
@@ -49,6 +51,14 @@ def test_response_is_matched_by_client_and_request() -> None:
     (answer,) = known.apply_events((mine,))
     assert (answer.command, answer.ok, answer.undoable) == ("isolate n1", True, True)
     assert known.apply_events((mine,)) == [], "an answer is given once"
+
+
+@pytest.mark.parametrize(("text", "is_shown"), [("rumor n5", True), ("remove n5", True), ("rumor from n5", False)])
+def test_response_that_can_hold_a_hint_is_shown(text: str, is_shown: bool) -> None:
+    known = store()
+    known.track_command(7, text)
+    (answer,) = known.apply_events((e.CommandDone(ZERO, "me", 7, text, True, "done"),))
+    assert answer.informative == is_shown
 
 
 def test_rejection_stays_in_the_status_row() -> None:
