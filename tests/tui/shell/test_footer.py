@@ -274,5 +274,5 @@ def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
 
 def test_menu_narrows_its_gaps_to_fit():
     prompt = Prompt("degrade", "n0:", "", choices=(("l", "loss"), ("t", "throttle")))
-    rows = [text_of(prompt_rows(prompt, width, 1)[0]) for width in (25, 24)]
+    rows = [text_of(prompt_rows(prompt, width, 2)[:1]) for width in (25, 24)]
     assert rows == [" n0:  l loss   t throttle", " n0:  l loss  t throttle"]
