@@ -1,6 +1,7 @@
 """Everything for the systems that users bring to `faultline own`.
 
 *Message nodes* are programs that exchange Maelstrom messages over standard input and output. *Servers* are real
-servers, such as etcd, which a *server file* describes. The *router* is the process that carries the traffic of either
-kind, injects the network faults and runs the workload.
+servers, such as etcd, which a *server file* describes. Either kind is a *target*. An *adapter* is a user's program that
+translates the workload's requests for one server. The *router* is the process that carries a target's traffic, injects
+the network faults and runs the workload.
 """

@@ -8,8 +8,10 @@ A run is *vacuous* if it proves nothing even though no check failed, for example
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
+
+import msgspec
 
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -17,7 +19,6 @@ from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.server_report import build_server_fields
 from cluster.telemetry.traffic import PHASE_FAILED, WarningGroup
 from cluster.telemetry.view import ClusterView
 
@@ -27,6 +28,7 @@ _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
 )
+_LOST_WRITES_PREFIX = "lost_writes."  # the metric "lost_writes.n2" counts the lost writes that n2 acknowledged
 
 
 def derive_user_node_verdict(
@@ -99,7 +101,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
         "program": lab.program,
         "workload": lab.workload,
         "node_ids": list(lab.nodes),
-        **build_server_fields(view, shared["leaders"]),
+        **_build_server_fields(view, shared["leaders"]),
         "log_dir": lab.log_dir,
         "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
         "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
@@ -122,4 +124,35 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
         "reason": verdict.reason,
         "vacuous": result.vacuous_reason if result else "",
         "exit_code": exit_code,
+    }
+
+
+def _build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the additional fields of a lab of servers, or {} for message nodes.
+
+    `leaders` is the report's "leaders" field, which has one entry per leader term.
+    """
+    if view.lab is None or not view.servers:
+        return {}
+    metrics = view.traffic.result.metrics if view.traffic.result else {}
+    started_ms = (view.traffic.started_us - view.lab.at_us) / 1000
+    # The first leader is not counted, even if it was elected after the workload started.
+    elections = sum(leader["at_ms"] > started_ms for leader in leaders[1:]) if view.traffic.started_us else 0
+    return {
+        "servers": [
+            {
+                "node": server.node,
+                "name": server.name,
+                "address": server.client_address,
+                "ports": [msgspec.structs.asdict(port) for port in server.ports],
+            }
+            for server in view.servers
+        ],
+        "elections": elections,
+        "two_leaders_ms": metrics.get("two_leaders_ms", 0.0),
+        "lost_writes": {
+            name.removeprefix(_LOST_WRITES_PREFIX): int(count)
+            for name, count in metrics.items()
+            if name.startswith(_LOST_WRITES_PREFIX)
+        },
     }

@@ -25,7 +25,6 @@ from cluster.external.lab.history_checks import create_history_check
 from cluster.external.lab.idle_faults import IdleFaults
 from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
-from cluster.external.lab.successes import SuccessCounter, describe_failed_type
 from cluster.external.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
@@ -317,3 +316,33 @@ class UserNodeCheckers(Checkers):
         if self._overlaps.total_us:
             metrics["two_leaders_ms"] = self._overlaps.total_us // MS
         return metrics | {f"lost_writes.{node}": count for node, count in self._durability.count_lost().items()}
+
+
+class SuccessCounter:
+    """Counts successful operations. A response that came late or that Maelstrom would reject is not a success.
+
+    Attributes:
+        available: The successes before the final reads. Here a compare-and-set that found another value counts too.
+        last_failures: The last result of each operation type that has never succeeded.
+    """
+
+    def __init__(self) -> None:
+        self.available = 0
+        self._succeeded_types: set[str] = set()
+        self.last_failures: dict[str, HistoryLine] = {}
+
+    def feed(self, line: HistoryLine) -> None:
+        if line.kind == "invoke" or line.f == "assign":  # `assign` sends no request
+            return
+        is_success = line.kind == "ok" and not line.error
+        self.available += (is_success or line.error == NOT_SWAPPED) and not line.is_final
+        if is_success:
+            self._succeeded_types.add(line.f)
+            self.last_failures.pop(line.f, None)
+        elif line.f not in self._succeeded_types:
+            self.last_failures[line.f] = line
+
+
+def describe_failed_type(last_failure: HistoryLine) -> str:
+    outcome = "counts as a success" if last_failure.kind == "ok" else "succeeded"
+    return f"no {last_failure.f} operation {outcome}; the last one, on {last_failure.node}: {last_failure.error}"

@@ -7,17 +7,29 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.core.types import SECOND, Micros, NodeId
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.router.loop import TICK_US, Router, run_router
-from cluster.external.router.pipes import FLOOD_READ_BYTES_MAX, READ_BYTES_MAX, NodePipes, count_reads, read_available
-from cluster.external.router.quiescence import QuiescenceWait
+from cluster.external.router.pipes import (
+    FLOOD_READ_BYTES_MAX,
+    READ_BYTES_MAX,
+    NodePipes,
+    count_reads,
+    count_unread_bytes,
+    read_available,
+)
+from cluster.external.router.process_groups import Activity, find_members, measure_activity
+from cluster.runtime.platform.processes import REPORTS_THREAD_STATES
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.traffic import NodeTraffic, StdinWritten, TrafficCounted
 
 _PARTIAL_BYTES_MAX = 1_024  # how much of a node's unterminated stdout line is kept for error messages
+_QUIESCENCE_TIMEOUT_US: Micros = 1 * SECOND
+# On a system that does not report thread states, a runnable thread that waits for a CPU looks idle, so the samples must
+# be further apart.
+_SAMPLE_INTERVAL_US: Micros = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
 
 
 def run(payload: bytes) -> None:
@@ -192,3 +204,32 @@ class MessageRouter:
         unread, age_us = pipes.unread_input(self._clock.machine_us)
         queued = self._network.inboxes[traffic.node].buffer.count(b"\n")
         return replace(traffic, unread=unread + queued, unread_age_us=age_us)
+
+
+class QuiescenceWait:
+    """Waits until a node has processed its input, so that `step` can pause it again. Call `poll` at `due_us`.
+
+    A node is *quiescent* if two consecutive samples show that it is idle: its stdin and stdout pipes are empty, no
+    thread is runnable, and no thread has run between the samples. One sample is not enough, because it can be taken
+    after one thread has signalled another but before that other thread wakes up.
+    """
+
+    def __init__(self, request: int, pipes: NodePipes, now_us: Micros) -> None:
+        self.request = request
+        self.due_us = now_us
+        self.deadline_us = now_us + _QUIESCENCE_TIMEOUT_US
+        self._pipes = pipes
+        self._processes = find_members([pipes.pid])[pipes.pid]
+        self._previous: Activity | None = None
+
+    def poll(self, now_us: Micros) -> bool:
+        """Take a sample, and return whether the node is quiescent or has disconnected."""
+        pipes = self._pipes
+        if not pipes.is_connected:
+            return True
+        self.due_us = now_us + _SAMPLE_INTERVAL_US
+        has_pending_io = pipes.unread_input(now_us)[0] or count_unread_bytes(pipes.stdout)
+        activity = None if has_pending_io else measure_activity(self._processes)
+        is_quiescent = activity is not None and not activity.is_running and activity == self._previous
+        self._previous = activity
+        return is_quiescent

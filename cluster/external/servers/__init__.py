@@ -1,1 +1,1 @@
-"""The router of a lab that runs a server file: its proxies, probes, workload clients and server logs."""
+"""The router's part for servers: their proxies, probes and workload clients."""

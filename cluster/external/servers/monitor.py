@@ -7,16 +7,20 @@ probes the server's *role*, that is, whether the server is the leader.
 from __future__ import annotations
 
 import asyncio
+import ipaddress
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
+
+import psutil
 
 from cluster.core.types import SECOND
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
+from cluster.external.router.process_groups import find_members
 from cluster.external.server_file.model import LOOPBACK, Probe, Server
 from cluster.external.servers import probes
-from cluster.external.servers.listeners import find_external_listener
 from cluster.external.servers.roles import RoleTracker
 from cluster.telemetry.events import NodeReady
 from cluster.telemetry.specs import UserNodeOptions
@@ -121,3 +125,28 @@ class ServerMonitor:
         self._clock.update()
         self._last_role = result
         self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term)
+
+
+def list_listeners(group: int) -> list[tuple[str, int]]:
+    """Return the address and port of each listening TCP socket of a process group. This is slow."""
+    listeners: set[tuple[str, int]] = set()
+    for process in find_members([group])[group]:
+        with suppress(psutil.Error):
+            sockets = process.net_connections("tcp")
+            listeners.update((each.laddr.ip, each.laddr.port) for each in sockets if each.status == psutil.CONN_LISTEN)
+    return sorted(listeners)
+
+
+def find_external_listener(group: int) -> str:
+    """Return the first listener that is not on a loopback address, as HOST:PORT, or "" if there is none."""
+    for host, port in list_listeners(group):
+        if not _is_loopback(host):
+            return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return ""
+
+
+def _is_loopback(host: str) -> bool:
+    address = ipaddress.ip_address(host)
+    # A JVM binds 127.0.0.1 as ::ffff:127.0.0.1.
+    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
+    return (mapped or address).is_loopback

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.processes
 _DAEMONS = """
 import json, os, socket, subprocess, sys
 from cluster.external.proxy.owners import find_owner
-from cluster.external.servers.listeners import list_listeners
+from cluster.external.servers.monitor import list_listeners
 from cluster.runtime.process_tree import become_leader, find_trees, kill_remaining
 
 def start(options):

@@ -3,6 +3,6 @@
 A test of the listener check therefore needs no server that is really reachable from other machines.
 """
 
-from cluster.external.servers import listeners
+from cluster.external.servers import monitor
 
-listeners._is_loopback = lambda _host: False
+monitor._is_loopback = lambda _host: False

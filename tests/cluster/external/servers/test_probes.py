@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from cluster.external.server_file.model import Probe
-from cluster.external.servers import listeners, probes
+from cluster.external.servers import monitor, probes
 from tests.cluster.external.servers.mock_server import http_response, responding
 
 
@@ -70,7 +70,7 @@ async def test_role_is_read_from_a_connection_that_stays_open(response, expected
 
 def test_listeners_of_a_process_group_are_listed():
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        assert listener.getsockname() in listeners.list_listeners(os.getpgid(0))
+        assert listener.getsockname() in monitor.list_listeners(os.getpgid(0))
 
 
 @pytest.mark.parametrize(
@@ -86,5 +86,5 @@ def test_listeners_of_a_process_group_are_listed():
     ],
 )
 def test_only_loopback_listeners_are_permitted(monkeypatch, host, expected):
-    monkeypatch.setattr(listeners, "list_listeners", lambda _group: [("127.0.0.1", 1), (host, 2379)])
-    assert listeners.find_external_listener(1) == expected
+    monkeypatch.setattr(monitor, "list_listeners", lambda _group: [("127.0.0.1", 1), (host, 2379)])
+    assert monitor.find_external_listener(1) == expected
