@@ -377,7 +377,7 @@ class CommandExecutor:
             self._lab.workload.rate = 40.0
         rate = self._lab.workload.rate if workload.rate is None else float(workload.rate)
         self._lab.workload.set_rate(rate)
-        return f"workload: {rate:g} operations per second" if rate else "workload off"
+        return f"{rate:g} operations per second" if rate else "clients stopped"
 
     def _set_for_next_start(self, command: model.SetSetting, issuer: str) -> str:
         self._lab.tuner.set(command.setting, command.value)

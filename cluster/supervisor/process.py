@@ -20,6 +20,7 @@ import resource
 import secrets
 import signal
 import sys
+import time
 import traceback
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -311,9 +312,10 @@ async def _watch_ui_pipe(
 async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server: LabAttachServer) -> None:
     """Emit ticks and counters, run the checkers and flush the recording, until cancelled."""
     tick = 0
+    delay_us = 0
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
-        lab.event_hub.emit(SupervisorTick(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
+        lab.event_hub.emit(SupervisorTick(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6), delay_us))
         received_until_us = await drain_sockets()
         lab.checkers.tick(now_us(), received_until_us)
         if tick % 2 == 0:
@@ -323,7 +325,16 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
         if attach_server.has_had_operator:  # before that, no operator would see the event
             output_files.report_write_failures(lab.event_hub)
         tick += 1
-        await asyncio.sleep(_PERIODIC_WORK_INTERVAL_S)
+        delay_us = await sleep_and_measure_delay(_PERIODIC_WORK_INTERVAL_S)
+
+
+async def sleep_and_measure_delay(duration_s: float) -> int:
+    """Sleep, and return the scheduling delay in µs: the part of the oversleep that was not this thread's own work."""
+    began_us = now_us()
+    began_cpu_s = time.thread_time()
+    await asyncio.sleep(duration_s)
+    explained_s = duration_s + time.thread_time() - began_cpu_s
+    return max(0, now_us() - began_us - round(explained_s * 1e6))
 
 
 def main() -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from math import ceil
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
@@ -42,13 +43,14 @@ class Workload:
         self._checkers = checkers
         self._tasks = tasks
         self._verification: asyncio.Task[None] | None = None
+        checkers.stats.target_rate = ceil(rate)  # clients that wait for the first leader are not stopped
 
     def set_rate(self, rate: float) -> None:
         """Set the operations per second of all clients together. Zero turns the workload off."""
         self.enabled = rate > 0
         if rate > 0:
             self.rate = rate
-        self._checkers.stats.target_rate = round(rate)
+        self._checkers.stats.target_rate = ceil(rate)  # only a stopped workload has the rate 0
         self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
 
     def verify_acked_writes(self) -> None:

@@ -37,6 +37,7 @@ from cluster.telemetry.log_lines import (
     display_end_reason,
 )
 from cluster.telemetry.outages import with_connectivity, with_process_change
+from cluster.telemetry.overload import is_starved, with_scheduling_delay, with_unexplained_election
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.roster import current_members
@@ -248,7 +249,7 @@ def _without_unknown_nodes(view: ClusterView, state: events.NodeState) -> events
 
 
 def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterView:
-    view = _update_role(view, event)
+    view = with_unexplained_election(_update_role(view, event), event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
         text = event.reason if view.has_user_nodes and not event.term else f"term {event.term}: {event.reason}"
@@ -357,7 +358,8 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
 
 
 def _on_disk_stalled(view: ClusterView, event: events.DiskStalled) -> ClusterView:
-    text = f"steps down: disk stalled for {format_duration(event.duration_us)}"
+    cause = "the overloaded machine delayed a write" if is_starved(view, event.node) else "disk stalled"
+    text = f"steps down: {cause} for {format_duration(event.duration_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 
 
@@ -531,7 +533,7 @@ def _on_freeze_changed(view: ClusterView, event: events.FreezeChanged) -> Cluste
 
 
 def _on_supervisor_tick(view: ClusterView, event: events.SupervisorTick) -> ClusterView:
-    return with_new_sample(view, event.at_us)
+    return with_new_sample(with_scheduling_delay(view, event), event.at_us)
 
 
 def _on_lab_closed(view: ClusterView, event: events.LabClosed) -> ClusterView:

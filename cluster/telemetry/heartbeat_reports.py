@@ -11,7 +11,7 @@ The data passes through three functions:
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Annotated, Final
 
@@ -141,12 +141,20 @@ def with_heartbeat_report(view: ClusterView, state: NodeState) -> ClusterView:
 
 def peer_samples(view: ClusterView, observer: NodeId, peer: NodeId) -> list[PeerSample]:
     """Return the observer's recent samples for a peer, oldest first. Damaged reports are skipped."""
-    if not peer[1:].isdecimal():
-        return []
-    number = int(peer[1:])
     # A recording from an earlier release has no reports.
-    samples = (_decode_sample(report, number) for report in view.heartbeat_reports.get(observer, ()))
-    return [sample for sample in samples if sample is not None]
+    return list(_decode_samples(view.heartbeat_reports.get(observer, ()), peer))
+
+
+def latest_sample(view: ClusterView, observer: NodeId, peer: NodeId) -> PeerSample | None:
+    """Return the last of `peer_samples`, if any, without decoding the others."""
+    return next(_decode_samples(reversed(view.heartbeat_reports.get(observer, ())), peer), None)
+
+
+def _decode_samples(reports: Iterable[HeartbeatReport], peer: NodeId) -> Iterator[PeerSample]:
+    if not peer[1:].isdecimal():
+        return iter(())
+    number = int(peer[1:])
+    return filter(None, (_decode_sample(report, number) for report in reports))
 
 
 @lru_cache(maxsize=2 * REPORTS_MAX)  # a chart asks for the same reports in every frame

@@ -17,6 +17,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView, NodeView
 from cluster.text.phrases import format_count
 
@@ -100,8 +101,7 @@ def _find_leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState 
 
 def has_working_disk(view: ClusterView, node: NodeId) -> bool:
     """Return whether the node's disk is neither faulted nor stalled."""
-    state = view.nodes[node].state
-    return node not in faulty_disks(view) and (state is None or state.disk_busy_us < _DISK_STUCK_US)
+    return node not in faulty_disks(view) and disk_wait_us(view, node) < _DISK_STUCK_US
 
 
 def faulty_disks(view: ClusterView) -> dict[NodeId, str]:

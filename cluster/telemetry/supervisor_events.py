@@ -259,10 +259,11 @@ class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
 
 
 class SupervisorTick(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
-    """A periodic event from the supervisor that advances the displayed clock. `cpu_us` is its total CPU time."""
+    """A periodic event from the supervisor that advances the displayed clock."""
 
     at_us: Micros
-    cpu_us: Micros
+    cpu_us: Micros  # the supervisor's total CPU time
+    delay_us: Micros = 0  # how long the supervisor waited for a CPU when this event was due
 
 
 class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):

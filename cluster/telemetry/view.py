@@ -252,6 +252,20 @@ class Connectivity(msgspec.Struct, frozen=True, array_like=True):
     cannot_receive: tuple[NodeId, ...]
 
 
+class SchedulingDelay(msgspec.Struct, frozen=True, array_like=True):
+    """The supervisor woke up `delay_us` late."""
+
+    at_us: Micros
+    delay_us: Micros
+
+
+class UnexplainedElection(msgspec.Struct, frozen=True, array_like=True):
+    """An election that no fault or command caused."""
+
+    at_us: Micros
+    term: int
+
+
 class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
     """Detects stalled commits on the leader of `term`.
 
@@ -331,6 +345,8 @@ class ClusterView(msgspec.Struct, frozen=True):
     forgotten: tuple[NodeId, ...] = ()  # the nodes that `forget` removed from `nodes`
     # The (version, text) of the rumours that `rumours` no longer holds, by "ORIGIN KEY".
     evicted_rumours: dict[str, tuple[int, str]] = {}
+    scheduling_delays: tuple[SchedulingDelay, ...] = ()  # only those that are long enough to disturb the nodes
+    unexplained_elections: tuple[UnexplainedElection, ...] = ()
 
     @property
     def has_user_nodes(self) -> bool:

@@ -75,7 +75,8 @@ def _lay_out_keys(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[st
             action = modes.by_name.get(name)
             if action is not None and name not in footer.hidden and action.is_offered(ui, scopes):
                 labels = footer.labels.get(name) or (action.label,)
-                keys.append(_KeyCandidate(priority, name, position, action.key_label, labels, action.is_allowed(ui)))
+                is_enabled = action.is_allowed(ui) and name not in footer.disabled
+                keys.append(_KeyCandidate(priority, name, position, action.key_label, labels, is_enabled))
     return _fit_keys(tuple(keys), width, footer.always_separated)
 
 

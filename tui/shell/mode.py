@@ -44,12 +44,14 @@ class Footer(NamedTuple):
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
         always_separated: Whether to keep the separators between groups even if fewer keys then fit.
+        disabled: The names of actions to draw grey because they would be rejected now.
     """
 
     groups: Sequence[Mapping[str, int]]
     hidden: Container[str] = ()
     labels: Mapping[str, tuple[str, ...]] = {}
     always_separated: bool = False
+    disabled: Container[str] = ()
 
 
 class ModeHelp(NamedTuple):

@@ -13,7 +13,7 @@ ROWS_MAX_PRESENTING = 4
 
 def wrap_narration(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
     """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last sentences if needed."""
-    lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
+    lines_max = _lines_max(ui, height)
     return wrap_to_rows(
         _leading_sentences_that_fit(text, width, lines_max),
         width - 1,
@@ -23,12 +23,25 @@ def wrap_narration(text: str, style: str, ui: UiState, width: int, height: int) 
     )
 
 
+def fits_narration(text: str, ui: UiState, width: int, height: int) -> bool:
+    """Return whether `wrap_narration` would show all of `text`."""
+    return _fits(text, width, _lines_max(ui, height))
+
+
+def _lines_max(ui: UiState, height: int) -> int:
+    return max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
+
+
+def _fits(text: str, width: int, lines_max: int) -> bool:
+    return len(wrap_to_rows(text, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max
+
+
 def _leading_sentences_that_fit(text: str, width: int, lines_max: int) -> str:
     """Return the leading sentences (ended by `.` or `;`) that fit, or all of `text` if not even the first does."""
     statements = re.split(r"(?<=[.;]) ", text)
     for kept in range(len(statements), 0, -1):
         prefix = " ".join(statements[:kept])
         prefix = f"{prefix[:-1]}." if prefix.endswith(";") else prefix
-        if len(wrap_to_rows(prefix, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
+        if _fits(prefix, width, lines_max):
             return prefix
     return text

@@ -279,11 +279,11 @@ async def _some_turns() -> None:
 
 
 async def test_workload_command_sets_the_rate(lab: FakeLab) -> None:
-    assert lab.order("workload on") == "workload: 40 operations per second"
-    assert lab.order("workload 7") == "workload: 7 operations per second"
+    assert lab.order("workload on") == "40 operations per second"
+    assert lab.order("workload 7") == "7 operations per second"
     assert lab.lab.clients.rate_per_client == 7
-    assert lab.order("workload off") == "workload off"
-    assert lab.order("workload on") == "workload: 7 operations per second"  # the previous rate
+    assert lab.order("workload off") == "clients stopped"
+    assert lab.order("workload on") == "7 operations per second"  # the previous rate
 
 
 async def test_set_changes_the_policy_for_nodes_started_later(lab: FakeLab) -> None:

@@ -19,8 +19,8 @@ from cluster.telemetry.log_lines import display_end_reason
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.cli.own import plain_text as own_plain_text
-from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_screen_reader, situation_key
-from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
+from tui.modes.lab.panes.narrator import sentence_for_screen_reader, situation_key
+from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop, with_typed_hints
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
 SETTLED_US: Micros = 300 * MS  # a state has settled once it has lasted this long
@@ -140,10 +140,5 @@ class Announcer:
             self._new_fault_ids = []
             return [own_plain_text.describe_state(view)]
         text = sentence_for_screen_reader(view, self._new_fault_ids)
-        _, hint = sentence_and_hint(view)
         self._new_fault_ids = []
-        return [
-            f"{with_full_stop(text)} {hint.plain_text}"
-            if hint is not None and self._suggest_commands
-            else with_full_stop(text)
-        ]
+        return [with_typed_hints(text, view) if self._suggest_commands else with_full_stop(text)]

@@ -29,6 +29,9 @@ from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
 from tui.modes.lab.fault_menus import MENUS, menu_choices
+from tui.modes.lab.key_commands import command_of_key, find_unusable_actions
+from tui.modes.lab.panes.detector.pair import selected_pair
+from tui.modes.lab.panes.detector.window import keep_episode_reports
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
@@ -180,18 +183,10 @@ class LabController(Controller):
                 self._tuning_prompt.open(view.tuning)
             case "arm":
                 self._toggle_keyboard_lock()
-            case "workload":
-                running = view.ops is not None and view.ops.rate > 0
-                self.validate_and_send(f"workload {'off' if running else 'on'}")
-            case "freeze" | "to-leader" if view.frozen if action.name == "freeze" else view.freeze_condition:
-                self.validate_and_send("resume")
-            case _:
-                self.validate_and_send(self._build_command(action, target_list))
-
-    def _build_command(self, action: Action, target_list: str) -> str:
-        if action.name == "rumour" and self._state.selected_node in self._roster.running:
-            return f"rumor from {self._state.selected_node}"
-        return action.command.format(T=target_list)
+            case _ if command := command_of_key(action, view, ui):
+                self.validate_and_send(command)
+            case "apply-advice":
+                self._dashboard.show_toast("nothing to apply: no pause needs a more tolerant setting", bad=True)
 
     def _toggle_keyboard_lock(self) -> None:
         """Disable or re-enable the keys that inject faults."""
@@ -222,8 +217,6 @@ class LabController(Controller):
 
         The chart shows one node (the observer) monitoring another (the peer). The offsets are steps in the node list.
         """
-        from tui.modes.lab.panes.detector.pair import selected_pair  # not needed for the first frame
-
         pair = selected_pair(self._store.view, self._store.ui)
         if pair is None:
             return
@@ -294,8 +287,13 @@ class LabController(Controller):
         if ui.prompt is not None and ui.prompt.kind == tuning_prompt.TUNE_COMMAND and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
             ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
-        return drop_missing_nodes(ui, view).with_mode_fields(
+        ui = drop_missing_nodes(ui, view).with_mode_fields(
             LabState, undo_description=describe_undo(view, self._store.client_name)
+        )
+        return ui.with_mode_fields(
+            LabState,
+            unusable_actions=find_unusable_actions(view, ui),
+            episode_reports=keep_episode_reports(view, ui.mode_state(LabState).episode_reports),
         )
 
     # ---- clipboard, title and quit ----------------------------------------------------------------------------------

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tui.modes.lab.state import LabState
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
@@ -42,4 +43,10 @@ def build_footer(ui: UiState) -> Footer:
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
     if ui.screen == "gossip":
         groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
-    return Footer(groups, hidden, {"detector": ("Phi chart",)}, always_separated=True)
+    return Footer(
+        groups,
+        hidden,
+        {"detector": ("Phi chart",)},
+        always_separated=True,
+        disabled=ui.mode_state(LabState).unusable_actions,
+    )

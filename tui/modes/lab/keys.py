@@ -117,7 +117,7 @@ ACTIONS: tuple[Action, ...] = (
         label="Restart",
         command="restart {T}",
         role="operator",
-        description="Restart the target.",
+        description="Restart the target if it is down, or else all nodes that are down.",
         keywords="start a crashed node",
     ),
     Action(
@@ -225,6 +225,18 @@ ACTIONS: tuple[Action, ...] = (
         description="Change the failure detector, threshold, acceptable pause, timeout, gossip fanout or "
         "gossip interval.",
         keywords="settings: reduce false suspicions",
+    ),
+    Action(
+        name="apply-advice",
+        scope="lab",
+        keys=("A", "shift+a"),
+        key_label="A",
+        group="steer",
+        label="Apply",
+        command="tune",
+        role="operator",
+        description="Apply the failure detector setting that would have tolerated the latest pause.",
+        keywords="tolerate a GC pause",
     ),
     Action(
         name="freeze",

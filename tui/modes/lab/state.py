@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.view import HeartbeatReport
 from tui.state import ModeState, StatusText
 
 # The periods that the failure detector chart can show, in seconds. The first is the default.
@@ -10,6 +13,14 @@ CHART_SPANS_S = (8, 16, 30, 4)
 # Identifies an entry (a group of similar lines) in the event log: (start time, index among the entries with that start
 # time). New events do not change an entry's ID.
 GroupId = tuple[Micros, int]
+
+
+class EpisodeReports(NamedTuple):
+    """The heartbeat reports of `observer` about the outage or false suspicion that ended at `ended_us`."""
+
+    observer: NodeId = ""
+    ended_us: Micros = 0
+    reports: tuple[HeartbeatReport, ...] = ()
 
 
 class LabState(ModeState, frozen=True):
@@ -29,6 +40,8 @@ class LabState(ModeState, frozen=True):
         chart_span_index: An index in `CHART_SPANS_S`.
         recording: Whether the lab is being recorded.
         undo_description: What the undo key would revert.
+        unusable_actions: The names of the actions whose command the lab would reject now.
+        episode_reports: The data of the episode that the failure detector chart holds.
     """
 
     selected_node: NodeId = "n1"
@@ -42,3 +55,5 @@ class LabState(ModeState, frozen=True):
     chart_span_index: int = 0
     recording: bool = False
     undo_description: StatusText = StatusText()
+    unusable_actions: frozenset[str] = frozenset()
+    episode_reports: EpisodeReports = EpisodeReports()

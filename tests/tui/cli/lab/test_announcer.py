@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone
 from cluster.telemetry.view import ClusterView, PastFault
@@ -54,7 +55,7 @@ def test_fault_start_and_end_are_announced_without_repetition() -> None:
     begun = views.build(views.ClusterSpec(faults=(views.fault(4, "slow", "slow n1>n2 80ms", ("n1",)),)))
     told = heard(announcer, begun, 0)
     assert told[0] == "Fault 4: latency n1 to n2 80 milliseconds."
-    assert told[1].lower().startswith(narrator.EFFECT_OF_FAULT["slow"])
+    assert told[1].lower().startswith(FAULT_DISPLAYS["slow"].narration)
     over = replace(begun, faults={}, past_faults=(PastFault(begun.faults[4].fault, begun.now_us, "healed", ""),))
     assert heard(announcer, over, 10 * SECOND)[0] == "Fault 4 ended: healed."
 
@@ -83,8 +84,8 @@ def test_only_own_command_results_are_reported() -> None:
 
 
 def test_commands_are_suggested_only_to_operators() -> None:
-    assert "restart all" not in heard(Announcer(), views.crashed_follower(), 0)[-1]
-    assert "restart all" in heard(Announcer(suggest_commands=True), views.crashed_follower(), 0)[-1]
+    assert "restart n5" not in heard(Announcer(), views.crashed_follower(), 0)[-1]
+    assert "restart n5" in heard(Announcer(suggest_commands=True), views.crashed_follower(), 0)[-1]
 
 
 def test_tuning_is_announced_only_to_the_other_clients():

@@ -9,6 +9,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import NodeState, PeerProgress
+from cluster.telemetry.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import time_in_process_state_us
 from tui.widgets.drawing.spans import duration
@@ -68,10 +69,8 @@ def explain_disk_problem(view: ClusterView, name: NodeId) -> str:
                 if fault.disk != "slow"
                 else f"disk adds {duration(fault.disk_delay_us)} of latency"
             )
-    node = view.nodes.get(name)
-    state = node.state if node is not None else None
-    if state is not None and state.disk_busy_us > DISK_BUSY_US:
-        return f"disk has had a write pending for {duration(state.disk_busy_us)}"
+    if name in view.nodes and (wait_us := disk_wait_us(view, name)) > DISK_BUSY_US:
+        return f"disk has had a write pending for {duration(wait_us)}"
     return ""
 
 

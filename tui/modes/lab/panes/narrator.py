@@ -6,16 +6,18 @@ that a command had its intended effect.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Hashable
-from typing import NamedTuple
+from collections.abc import Callable, Container, Hashable, Sequence
 
 from cluster.commands import display_command
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import FAULT_DISPLAYS
-from cluster.core.detect.phi import DETECTORS
-from cluster.core.types import NodeId
+from cluster.core.types import SECOND, NodeId
+from cluster.telemetry import overload
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import NodeState
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import (
     NO_WRITES,
     blocked_links,
@@ -29,34 +31,23 @@ from cluster.telemetry.quorum import (
     reachable_voters,
     voters_of,
 )
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned, side_letter
+from tui.modes.lab.key_commands import is_workload_stopped
+from tui.modes.lab.panes import hints
+from tui.modes.lab.panes.detector.advice import advise
+from tui.modes.lab.panes.hints import Hint, wrap_with_hints
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import display_states
-from tui.widgets.drawing.spans import count, fit, join_names
+from tui.widgets.drawing.spans import count, duration, fit, join_names
 from tui.widgets.narration import wrap_narration
 
 # (text, style)
 Sentence = tuple[str, str]
 # A rule describes one situation, and returns None if the cluster is not in it.
 Rule = Callable[[ClusterView], Sentence | None]
-
-
-class Hint(NamedTuple):
-    """A suggested next step, such as "Press f to resume."
-
-    Attributes:
-        dashboard_text: The wording for the dashboard, or "" if the footer suffices.
-        plain_text: The wording for plain-text mode, in which the user types commands.
-        is_read_only: Whether the step leaves the cluster unchanged. Only such hints are shown to a read-only client.
-    """
-
-    dashboard_text: str
-    plain_text: str
-    is_read_only: bool = False
-
 
 DISK_STALLED_US = 300_000  # a disk write that is pending for longer counts as stalled
 CATCHING_UP_LAG_MIN = 10  # the smallest follower lag that is reported as catching up
@@ -68,12 +59,10 @@ VIOLATION_HEADLINES = {
 }
 
 TUNING_SHOWN_FOR_US = 5_000_000
-# Maps a setting to the failure detectors that use it. A setting that is not listed applies to all detectors.
-DETECTORS_BY_SETTING = {
-    "threshold": ("akka", "normal", "cassandra"),
-    "acceptable-pause": ("akka", "normal"),
-    "timeout": ("timeout",),
-}
+ADVICE_SHOWN_FOR_US = 45_000_000
+CHURN_ELECTIONS_MIN = 2  # the number of recent unexplained elections that counts as unstable leadership
+# The profile with the next longer timeouts.
+SLOWER_PROFILE = {"demo": "lan", "lan": "wan"}
 # The effects of raising and of lowering a setting. `EFFECT_OF_TOLERANCE` applies to the settings that are not listed.
 EFFECT_OF_TUNING = {
     "fanout": (
@@ -92,18 +81,23 @@ EFFECT_OF_TOLERANCE = (
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the sentence and its hint.
+    """Return the sentence and its hints."""
+    return render_sentence(current_sentence(view), current_hints(view, ui), view, ui, width, height)
 
-    In presentation mode, add any recent leader change. The status row normally shows that change, but in this mode it
-    shows the pressed keys.
+
+def render_sentence(
+    sentence: Sentence, next_steps: Sequence[Hint], view: ClusterView, ui: UiState, width: int, height: int
+) -> list[Row]:
+    """Lay out a sentence and its hints.
+
+    In presentation mode, add a stopped workload and any recent leader change. The status row normally shows these, but
+    in this mode it shows the pressed keys.
     """
-    (text, style), hint = sentence_and_hint(view)
-    if hint is not None and hint.dashboard_text and (hint.is_read_only or not ui.observer):
-        text = f"{text} {hint.dashboard_text}"
-    rows = wrap_narration(text, style, ui, width, height)
-    if ui.presenting and (
-        recent := describe_recent_leader_change(view)
-    ):  # the status row, which normally has this, shows the pressed keys
+    rows = wrap_with_hints(sentence, next_steps, ui, width, height)
+    if ui.presenting and is_workload_stopped(view) and sentence != _narrate_clients_stopped(view):
+        start = hints.build_hints((hints.START_WORKLOAD,), view, ui)
+        rows = [*rows[: height - 1], *wrap_with_hints(("Clients stopped.", "warn"), start, ui, width, 1)]
+    if ui.presenting and (recent := describe_recent_leader_change(view)):
         forms = [
             wrap_narration(f"Just now: {text}.", "accent", ui, width, height)
             for text in (recent, describe_recent_leader_change(view, brief=True))
@@ -114,18 +108,19 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def current_sentence(view: ClusterView) -> Sentence:
     """Return the text and style of the first matching rule."""
-    return sentence_and_hint(view)[0]
+    return _first_matching_rule(view)[1]
 
 
-def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
-    """Return the first matching rule's sentence and hint."""
-    rule, result = _first_matching_rule(view)
-    return result, HINTS.get(rule)
+def current_hints(view: ClusterView, ui: UiState) -> list[Hint]:
+    """Return the hints that follow the current sentence."""
+    return hints.build_hints(STEPS.get(_first_matching_rule(view)[0], ()), view, ui)
 
 
 def overrides_screen_narration(view: ClusterView) -> bool:
     """Return whether the sentence must be shown even on a screen that has its own narration."""
-    return any(rule(view) for rule in (_narrate_violation, _narrate_lab_ended, _narrate_recently_tuned))
+    return any(
+        rule(view) for rule in (_narrate_violation, _narrate_lab_ended, narrate_overload, _narrate_recently_tuned)
+    )
 
 
 def situation_key(view: ClusterView) -> Hashable:
@@ -139,7 +134,9 @@ def situation_key(view: ClusterView) -> Hashable:
     if rule is _narrate_catching_up:
         leader = _require_leader(view)
         return rule, _find_slowest_voter(view)[0], leader.node, leader.term
-    return rule, text
+    if rule is _narrate_pause_advice and (advice := advise(view)):
+        return rule, advice.pause, advice.change
+    return rule if rule in (narrate_overload, narrate_unstable_leadership) else (rule, text)
 
 
 def sentence_for_screen_reader(view: ClusterView, announced_fault_ids: Container[int]) -> str:
@@ -152,6 +149,7 @@ def sentence_for_screen_reader(view: ClusterView, announced_fault_ids: Container
     )
 
 
+@memoize_last
 def _first_matching_rule(view: ClusterView) -> tuple[Rule, Sentence]:
     for rule in RULES:
         result = rule(view)
@@ -188,6 +186,35 @@ def _narrate_lab_frozen(view: ClusterView) -> Sentence | None:
 def _narrate_starting(view: ClusterView) -> Sentence | None:
     has_started = view.lab is not None and any(node.state for node in view.nodes.values())
     return None if has_started else ("The nodes are starting.", "dim")
+
+
+def narrate_overload(view: ClusterView) -> Sentence | None:
+    """Report an overloaded machine if the cluster misbehaves although there is no fault."""
+    delay_us = overload.overload_delay_us(view)
+    if view.lab is None or not delay_us or overload.is_disturbed(view):
+        return None
+    if not (effect := _describe_overload_effect(view)):
+        return None
+    profile = SLOWER_PROFILE.get(view.lab.profile)
+    remedy = f"--profile {profile}" if profile else "fewer nodes"
+    return (
+        f"This machine is overloaded: CPU waits of {duration(delay_us)} cause {effect}. "
+        f"Stop other programs, or use {remedy}.",
+        "warn",
+    )
+
+
+def _describe_overload_effect(view: ClusterView) -> str:
+    if overload.count_recent_elections(view) or (view.leader_terms and current_leader(view) is None):
+        return "elections"
+    leader = current_leader(view)
+    is_write_late = leader is not None and leader.disk_busy_us > DISK_STALLED_US
+    if is_write_late or any(quorum.status == NO_WRITES for quorum in quorum_statuses(view)):
+        return "stalled writes"
+    since_us = max([view.now_us - overload.RECENT_US, *(past.ended_us for past in view.past_faults[-1:])])
+    if any(verdict.cause is SuspicionCause.FALSE and verdict.at_us > since_us for verdict in view.verdicts):
+        return "false suspicions"
+    return ""
 
 
 def _narrate_too_few_voters(view: ClusterView) -> Sentence | None:
@@ -278,7 +305,7 @@ def _narrate_leader_impaired(view: ClusterView) -> Sentence | None:
             "and cannot commit. It steps down after one election timeout without a quorum.",
             "warn",
         )
-    if leader.disk_busy_us > DISK_STALLED_US:
+    if overload.disk_wait_us(view, leader.node) > DISK_STALLED_US:
         return f"Leader {leader.node} has a stalled disk. It cannot persist writes and will step down.", "warn"
     return None
 
@@ -371,10 +398,21 @@ def _narrate_recently_tuned(view: ClusterView) -> Sentence | None:
 def _describe_tuning_effect(field: str, before: Tuning, after: Tuning) -> str:
     if field == "detector":
         return f"The {after.detector} detector now decides which nodes are suspected."
-    if after.detector not in DETECTORS_BY_SETTING.get(field, DETECTORS):
+    if after.detector not in TUNABLE_PARAMETERS[field].used_by:
         return f"This setting does not affect the detector in use ({after.detector})."
     if_raised, if_lowered = EFFECT_OF_TUNING.get(field, EFFECT_OF_TOLERANCE)
     return if_raised if float(after.value(field)) > float(before.value(field)) else if_lowered
+
+
+def _narrate_pause_advice(view: ClusterView) -> Sentence | None:
+    """Name the setting that would have tolerated a recent pause, until the next fault."""
+    advice = advise(view)
+    if advice is None or lab_us(view, view.now_us) - lab_us(view, advice.pause.ended_us) >= ADVICE_SHOWN_FOR_US:
+        return None
+    faults = [active.fault for active in view.faults.values()] + [past.fault for past in view.past_faults]
+    if any(fault.at_us > advice.pause.ended_us for fault in faults):
+        return None
+    return advice.describe(), "accent"
 
 
 def _narrate_active_fault(view: ClusterView) -> Sentence | None:
@@ -392,6 +430,23 @@ def _describe_newest_fault_effect(view: ClusterView) -> str:
     effect = display.narration if display and display.narration else "the fault stays active until healed"
     more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
     return f"{effect[:1].upper()}{effect[1:]}.{more}"
+
+
+def narrate_unstable_leadership(view: ClusterView) -> Sentence | None:
+    elections = overload.count_recent_elections(view)
+    if elections < CHURN_ELECTIONS_MIN:
+        return None
+    return (
+        f"Leadership is unstable: {elections} elections without a fault in the last {overload.RECENT_US // SECOND} s. "
+        f"{_describe_leader(view)}",
+        "warn",
+    )
+
+
+def _narrate_clients_stopped(view: ClusterView) -> Sentence | None:
+    if not is_workload_stopped(view):
+        return None
+    return f"Clients stopped: the cluster receives no requests. {_describe_leader(view)}", "warn"
 
 
 def _narrate_catching_up(view: ClusterView) -> Sentence | None:
@@ -434,6 +489,7 @@ RULES: tuple[Rule, ...] = (
     _narrate_lab_ended,
     _narrate_lab_frozen,
     _narrate_starting,
+    narrate_overload,
     _narrate_too_few_voters,
     _narrate_leaderless,
     _narrate_no_write_commits,
@@ -442,23 +498,28 @@ RULES: tuple[Rule, ...] = (
     _narrate_recently_tuned,
     _narrate_network_partitioned,
     _narrate_nodes_paused,
+    _narrate_pause_advice,
     _narrate_nodes_down,
     _narrate_active_fault,
+    narrate_unstable_leadership,
     _narrate_catching_up,
+    _narrate_clients_stopped,
     _narrate_healthy,
 )
-# The suggested next step that follows a rule's sentence, by rule.
-HINTS: dict[Rule, Hint] = {
-    _narrate_lab_frozen: Hint("Press f to resume.", "Type 'resume' to continue."),
-    _narrate_no_write_commits: Hint("Press 2 for details.", "Type 'why' for details.", is_read_only=True),
-    _narrate_too_few_voters: Hint(
-        "", "Type 'nodes' to list the nodes, or 'restart all' to restart those that are down."
-    ),
-    _narrate_leaderless: Hint("", "Type 'why' for details.", is_read_only=True),
-    _narrate_network_partitioned: Hint("", "Type 'heal' to end the partition."),
-    _narrate_nodes_paused: Hint("", "Type 'heal' to end the pause."),
-    _narrate_nodes_down: Hint("Press r to restart.", "Type 'restart all' to restart the nodes that are down."),
-    _narrate_active_fault: Hint("Press H to heal.", "Type 'heal' to end the fault."),
+# The suggested next steps that follow a rule's sentence, most important first.
+STEPS: dict[Rule, tuple[hints.Step, ...]] = {
+    _narrate_lab_frozen: (hints.RESUME,),
+    narrate_overload: (hints.SLOW_DOWN,),
+    _narrate_too_few_voters: (hints.RESTART, hints.HEAL),
+    _narrate_leaderless: (hints.SHOW_RAFT,),
+    _narrate_no_write_commits: (hints.SHOW_RAFT,),
+    _narrate_pause_advice: hints.ADVICE_STEPS,
+    _narrate_network_partitioned: (hints.HEAL,),
+    _narrate_nodes_paused: (hints.SHOW_CHART, hints.HEAL),
+    _narrate_nodes_down: (hints.RESTART,),
+    _narrate_active_fault: (hints.HEAL,),
+    narrate_unstable_leadership: (hints.SHOW_RAFT,),
+    _narrate_clients_stopped: (hints.START_WORKLOAD,),
 }
 
 

@@ -18,12 +18,15 @@ from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
+from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes import why
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_stopped_process
 from tui.modes.lab.panes.detector.description import describe_chart
 from tui.modes.lab.panes.detector.pair import NodePair, default_observer, most_notable_pair
+from tui.modes.lab.panes.hints import format_typed_hints
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
-from tui.modes.lab.panes.narrator import sentence_and_hint
+from tui.modes.lab.panes.narrator import current_hints, current_sentence
+from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import display_states, state_name
 from tui.widgets.drawing.spans import count, duration, join_names
 
@@ -32,6 +35,8 @@ EVENTS_MAX = 12
 _UNIT_NAMES = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
 _CLOCK_TIME = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
 _NUMBER_WITH_UNIT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
+# A command that a hint suggests. It must stay as the user has to type it.
+_TYPED_COMMAND = re.compile(r"((?:(?<=Type )|(?<=, or ))'[^']+')")
 # Symbols and their spoken forms. Screen readers skip most of these symbols, and read the rest by name.
 _SYMBOL_WORDS = (
     (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
@@ -56,6 +61,12 @@ _SYMBOL_WORDS = (
 
 def spell_out_symbols(text: str) -> str:
     """Spell out symbols and units: `cut n1 | n2 for 3s` becomes `cut n1 from n2 for 3 seconds`."""
+    return "".join(
+        part if index % 2 else _spell_out(part) for index, part in enumerate(_TYPED_COMMAND.split(text))
+    ).strip()
+
+
+def _spell_out(text: str) -> str:
     for pattern, spoken in _SYMBOL_WORDS:
         text = pattern.sub(spoken, text)
     text = _CLOCK_TIME.sub(
@@ -63,7 +74,7 @@ def spell_out_symbols(text: str) -> str:
     )
     return _NUMBER_WITH_UNIT.sub(
         lambda match: f"{match[1]} {_UNIT_NAMES[match[2]]}{'' if match[1] == '1' else 's'}", text
-    ).strip()
+    )
 
 
 def with_full_stop(text: str) -> str:
@@ -71,15 +82,21 @@ def with_full_stop(text: str) -> str:
     return text if text.endswith((".", "?", "!")) else f"{text}."
 
 
+def with_typed_hints(sentence: str, view: ClusterView) -> str:
+    """Append the commands that the user could type next to the narrator's `sentence`."""
+    return f"{with_full_stop(sentence)} {format_typed_hints(current_hints(view, UiState()))}".rstrip()
+
+
 def describe_status(view: ClusterView) -> list[str]:
     """Summarize the lab: what is happening now, the running nodes, active faults and check results."""
-    (text, _), hint = sentence_and_hint(view)
-    lines = [f"{with_full_stop(text)} {hint.plain_text}" if hint is not None else with_full_stop(text)]
+    lines = [with_typed_hints(current_sentence(view)[0], view)]
     if view.lab is None or view.closed:
         return lines
     running = sum(node.process == "up" for node in view.nodes.values())
     commit = max((node.state.commit for node in view.nodes.values() if node.state is not None), default=0)
     lines.append(f"{running} of {count(len(view.nodes), 'node')} running. The commit index is {commit}.")
+    if is_workload_stopped(view):
+        lines.append("The workload is off. Type 'workload on' to start it.")
     return [spell_out_symbols(line) for line in [*lines, *_summarize_active_faults(view), _describe_checks(view)]]
 
 

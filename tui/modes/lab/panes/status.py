@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
+from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes.fault_preview import target_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
@@ -19,11 +20,13 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     From left to right, the row shows:
     - The nodes that the fault-injection keys act on, and "disarmed" if those keys are disabled. A read-only client
       shows "observer" instead.
+    - Whether the workload is stopped.
     - The filter, if any.
     - The last command and the undo action. A recent leader change temporarily replaces both.
     """
     state = ui.mode_state(LabState)
-    if ui.is_new_user and not (view.last_command or ui.observer or state.marked_nodes or ui.filter) and ui.armed:
+    has_status = view.last_command or ui.observer or state.marked_nodes or ui.filter or is_workload_stopped(view)
+    if ui.is_new_user and ui.armed and not has_status and "create-partition" not in state.unusable_actions:
         return [_render_getting_started_hint(width)]
     spans: list[Span] = [
         (" target ", "dim"),
@@ -34,6 +37,8 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         spans = [(" observer (read-only)", "dim")]
     elif not ui.armed:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
+    if is_workload_stopped(view):
+        spans += [("   ", ""), ("clients stopped" if ui.observer else "clients stopped (w to start)", "warn")]
     if ui.filter:
         spans += [("   filter ", "dim"), (ui.filter, "accent")]
     if recent := describe_recent_leader_change(view):

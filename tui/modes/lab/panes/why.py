@@ -24,6 +24,7 @@ from cluster.telemetry.quorum import (
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
+from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
 
@@ -50,6 +51,7 @@ def explain_problems(view: ClusterView) -> list[list[StyledText]]:
     problems = [
         block
         for block in (
+            explain_instability(view),
             explain_missing_leader(view),
             explain_stale_leaders(view),
             *(explain_blocked_commits(view) or [explain_lagging_followers(view)]),
@@ -59,6 +61,12 @@ def explain_problems(view: ClusterView) -> list[list[StyledText]]:
     rejections = explain_vote_rejections(view)
     first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
+
+
+def explain_instability(view: ClusterView) -> list[StyledText]:
+    """Report an overloaded machine or unstable leadership, as the narrator does."""
+    sentence = narrate_overload(view) or narrate_unstable_leadership(view)
+    return [sentence] if sentence else []
 
 
 def _describe_healthy(view: ClusterView, *, has_rejections: bool) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.commands import display_command
+from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
@@ -75,7 +76,7 @@ def test_minority_leader_cannot_commit() -> None:
     assert text.startswith("Leader n3 (term 8) reaches only 2 of 5 voters and cannot commit")
 
 
-@pytest.mark.parametrize("kind", narrator.EFFECT_OF_FAULT)
+@pytest.mark.parametrize("kind", [kind for kind, display in FAULT_DISPLAYS.items() if display.narration])
 def test_degrading_fault_describes_its_effect(kind: str) -> None:
     text, _ = narrator.current_sentence(
         views.build(views.ClusterSpec(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),)))
@@ -114,7 +115,7 @@ def test_hint_key_is_shown_only_if_allowed() -> None:
     def said(ui: UiState) -> str:
         return " ".join(lines(narrator.rows(views.crashed_follower(), ui, 120, 2)))
 
-    assert said(UiState()).endswith("Press r to restart.")
+    assert said(UiState()).endswith("Press r to restart n5.")
     assert said(UiState(observer=True)) == f" {narrator.current_sentence(views.crashed_follower())[0]}"
 
 

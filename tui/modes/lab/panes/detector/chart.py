@@ -19,7 +19,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample
 from cluster.telemetry.outages import Outage
 from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
 from cluster.telemetry.view import ClusterView
@@ -27,8 +27,9 @@ from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_mis
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
+from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.summary_bar import format_phi
-from tui.modes.lab.state import CHART_SPANS_S, LabState
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration, fit, width_of, wrap_to_rows
@@ -77,26 +78,26 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if width < LABEL_WIDTH + TIME_COLUMNS_MIN + VALUE_WIDTH or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
         return _render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
     now_us = lab_us(view, view.now_us)
-    axis = build_time_axis(now_us, CHART_SPANS_S[ui.mode_state(LabState).chart_span_index] * SECOND, width)
-    history = build_history(view, pair, axis.start_us)
-    if not history.samples:
+    window = select_window(view, ui)
+    axis = build_time_axis(window.end_us, window.span_us, width)
+    history = build_history(window.view, pair, axis.start_us)
+    sample = latest_sample(view, *pair)
+    if sample is None or not history.samples:
         return _render_notice(explain_missing_data(view, pair), ui, width, height)
-    sample = history.samples[-1]
     footer = [_render_legend(ui, pair, width)] if height >= LEGEND_HEIGHT_MIN else []
     footer += [_render_settings(ui, sample.tuning, width)] if height >= SETTINGS_HEIGHT_MIN else []
     layout = _lay_out(height, len(footer))
     canvas = Canvas(width, height - len(footer))
     columns = compute_columns(history, axis)
-    plot = Plot(
-        canvas, axis, layout.plot_row, layout.heartbeats_row - layout.plot_row, columns, sample.tuning.threshold
-    )
-    plot.draw(sample.tuning.detector, ascii=ui.ascii, colour=ui.colour)
+    plotted = history.samples[-1].tuning  # a held chart can predate the current settings
+    plot = Plot(canvas, axis, layout.plot_row, layout.heartbeats_row - layout.plot_row, columns, plotted.threshold)
+    plot.draw(plotted.detector, ascii=ui.ascii, colour=ui.colour)
     _draw_heartbeats(canvas, axis, layout.heartbeats_row, history)
     _draw_peer_state(canvas, axis, layout, ui, pair, history, now_us)
     for detector in DETECTOR_ORDER:
-        _draw_lane(canvas, axis, layout, ui, detector, history)
+        _draw_lane(canvas, axis, layout, ui, detector, history, sample)
     _draw_observer_outages(canvas, axis, layout, pair, history.observer_outages, now_us)
-    _draw_time_axis(canvas, axis, layout, ascii=ui.ascii)
+    _draw_time_axis(canvas, axis, layout, now_us - window.end_us, ascii=ui.ascii)
     return fit(
         [_render_heading(view, ui, pair, sample, width), *canvas.to_rows()[1:], *footer], width, height, ascii=ui.ascii
     )
@@ -161,12 +162,17 @@ def _draw_peer_state(
 
 
 def _draw_lane(
-    canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, detector: str, history: PairHistory
+    canvas: Canvas,
+    axis: TimeAxis,
+    layout: _Layout,
+    ui: UiState,
+    detector: str,
+    history: PairHistory,
+    sample: PeerSample,
 ) -> None:
-    """Draw one detector's lane, with a bar wherever the detector suspects the peer."""
+    """Draw one detector's lane, with a bar wherever the detector suspects the peer. `sample` is the latest."""
     y = layout.first_bar_row(DETECTOR_ORDER.index(detector))
     style = f"detector.{detector}"
-    sample = history.samples[-1]
     label = f"▸{detector}" if detector == sample.tuning.detector else detector
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
@@ -230,15 +236,16 @@ def _draw_observer_outages(
             canvas.put(x + (len(columns) - len(text)) // 2, layout.heartbeats_row, text, "warn")
 
 
-def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: bool) -> None:
-    """Draw the time axis, labelled in seconds before now."""
+def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, held_us: Micros, *, ascii: bool) -> None:
+    """Draw the time axis, labelled in seconds before its end, which is `held_us` before now."""
     y = layout.time_axis_row
     # Without a row for captions, the labels replace the tick marks.
     label_row = y + layout.has_captions
     tick = "+" if ascii else "┬"
     canvas.put(axis.left_x, y, "─" * (axis.column_count - 1) + tick, "line")
     _draw_labels(canvas, axis, label_row, ("lab time", "axis"), ("", ""))
-    canvas.put(axis.left_x + axis.column_count - 3, label_row, " now", "axis")
+    end = f" {duration(held_us)} ago" if held_us else " now"
+    canvas.put(axis.left_x + axis.column_count - 3, label_row, end, "warn" if held_us else "axis")
     step_us = next(
         (step for step in TICK_INTERVALS_US if step >= TICK_WIDTH_MIN * axis.column_us), TICK_INTERVALS_US[-1]
     )

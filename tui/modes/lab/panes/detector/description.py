@@ -16,30 +16,37 @@ from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import narrator
+from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, selected_pair
 from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, find_overlapping_outage
+from tui.modes.lab.panes.detector.window import select_window
+from tui.modes.lab.panes.hints import ADVICE_STEPS, build_hints
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import duration, fit
-from tui.widgets.narration import wrap_narration
+from tui.widgets.drawing.spans import duration
 
 # The names of the four failure detectors, from the first to convict to the last under the default settings.
 DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Describe the selected peer's latest notable silence (see `is_notable_silence`).
+    """Describe the selected peer's latest notable silence (see `is_notable_silence`), or how to tolerate it.
 
-    Describe the whole cluster instead if no such silence is recent, or if there is something more important to report.
+    Describe the whole cluster instead if the chart has no such silence, or if there is something more important.
     """
     pair = selected_pair(view, ui)
-    if pair is not None and not narrator.overrides_screen_narration(view):
-        since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
-        history = build_history(view, pair, since_us)
-        silence = latest_notable_silence(history, since_us)
-        if silence is not None:
-            text = describe_silence(history, pair, silence)
-            return fit(wrap_narration(text, "warn", ui, width, height), width, height)
-    return narrator.rows(view, ui, width, height)
+    if pair is None or narrator.overrides_screen_narration(view):
+        return narrator.rows(view, ui, width, height)
+    window = select_window(view, ui)
+    since_us = window.end_us - FOLLOW_AFTER_END_US
+    history = build_history(window.view, pair, since_us)
+    silence = latest_notable_silence(history, since_us)
+    if silence is None:
+        return narrator.rows(view, ui, width, height)
+    advice = advise(view)
+    if advice is not None and advice.node == pair.peer and silence.start_us < lab_us(view, advice.pause.ended_us):
+        hints = build_hints(ADVICE_STEPS, view, ui)
+        return narrator.render_sentence((advice.describe(), "accent"), hints, view, ui, width, height)
+    return narrator.render_sentence((describe_silence(history, pair, silence), "warn"), (), view, ui, width, height)
 
 
 def is_notable_silence(history: PairHistory, silence: Silence) -> bool:
@@ -78,8 +85,8 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
         verdict = f"Suspected by {active_detector} after {times.pop(active_detector)}."
     else:
         verdict = f"Not suspected by {active_detector}{' yet' if is_ongoing else ''}."
-    others = ", ".join(f"{detector} after {time}" for detector, time in times.items())
-    return f"{cause} {verdict}" + (f" Would suspect: {others}." if others else "")
+    others = ", ".join(f"{detector} {time}" for detector, time in times.items())
+    return f"{cause} {verdict}" + (f" Would suspect after: {others}." if others else "")
 
 
 def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
@@ -109,6 +116,8 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
     )
     if (silence := latest_notable_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))
+    if (advice := advise(view)) is not None and advice.node == peer:
+        lines.append(advice.describe())
     return [*lines, f"Settings: {tuning.describe()}."]
 
 

@@ -1,7 +1,7 @@
 """Selects the pair of nodes that the φ (failure detector) chart shows: an observer and the peer that it monitors.
 
-Until the user selects a pair, the chart follows the newest outage (a pause, crash or partition) or false suspicion (a
-suspicion of a node that is running and reachable).
+Until the user selects a pair, the chart follows the latest *episode*: an outage (a pause, crash or partition) or a
+false suspicion (a suspicion of a node that is running and reachable).
 """
 
 from __future__ import annotations
@@ -9,16 +9,16 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, Connectivity, SuspicionOutcome
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 
-# How long the chart stays on an outage or a false suspicion after it has ended.
+# For this long after an outage, false suspicions do not replace it on the chart.
 FOLLOW_AFTER_END_US: Micros = 15 * SECOND
 # False suspicions can arrive many times a second. The chart follows only the first one in each period of this length.
 SWITCH_PERIOD_US: Micros = 5 * SECOND
+_FALSE_SUSPICION_US: Micros = 2 * SECOND  # how long the episode of a false suspicion lasts
 
 
 class NodePair(NamedTuple):
@@ -26,6 +26,14 @@ class NodePair(NamedTuple):
 
     observer: NodeId
     peer: NodeId
+
+
+class Episode(NamedTuple):
+    """An outage or a false suspicion, and the pair of nodes to chart for it. `ended_us` is 0 while it lasts."""
+
+    began_us: Micros
+    ended_us: Micros
+    pair: NodePair
 
 
 def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
@@ -41,27 +49,32 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     return NodePair(default_observer(view, peer), peer)
 
 
-@memoize_last
 def most_notable_pair(view: ClusterView) -> NodePair | None:
-    """Return the pair for the newest outage or, without one, for a recent false suspicion. Otherwise return None."""
-    since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
-    outages = [
-        (not ended_us, began_us, pair)
-        for began_us, ended_us, pair in (*_latest_process_outages(view), *_latest_partition_outage(view))
-        if not ended_us or lab_us(view, ended_us) >= since_us
-    ]
-    if outages:
-        _, _, (observer, peer) = max(outages, key=lambda outage: outage[:2])
-        return NodePair(observer or default_observer(view, peer), peer)
+    """Return the pair of the latest episode, if there was one."""
+    episode = latest_episode(view)
+    return None if episode is None else episode.pair
+
+
+@memoize_last
+def latest_episode(view: ClusterView) -> Episode | None:
+    """Return the newest outage that still lasts, or else the last outage or a later false suspicion."""
+    outages = (*_latest_process_outages(view), *_latest_partition_outage(view))
+    outage = max(outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
+    since_us = 0 if outage is None else outage.ended_us + FOLLOW_AFTER_END_US
     false_suspicions = [
         verdict
-        for verdict in view.verdicts
+        for verdict in (view.verdicts if outage is None or outage.ended_us else ())
         if verdict.outcome == SuspicionOutcome.FALSE_POSITIVE
-        and lab_us(view, verdict.at_us) >= since_us
+        and verdict.at_us >= since_us
         and {verdict.observer, verdict.subject} <= view.nodes.keys()
     ]
-    first = max(false_suspicions, key=lambda verdict: verdict.at_us // SWITCH_PERIOD_US, default=None)
-    return None if first is None else NodePair(first.observer, first.subject)
+    if first := max(false_suspicions, key=lambda verdict: verdict.at_us // SWITCH_PERIOD_US, default=None):
+        pair = NodePair(first.observer, first.subject)
+        return Episode(first.at_us - first.silence_us, first.at_us + _FALSE_SUSPICION_US, pair)
+    if outage is None or len(view.nodes) < 2:
+        return None
+    observer, peer = outage.pair
+    return outage._replace(pair=NodePair(observer or default_observer(view, peer), peer))
 
 
 def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
@@ -70,34 +83,23 @@ def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
     return next((node for node in others if view.nodes[node].process == "up"), others[0])
 
 
-class _Outage(NamedTuple):
-    """An outage, and the pair of nodes to chart for it.
-
-    `ended_us` is 0 while the outage lasts. `pair.observer` is "" if any node other than the peer can be the observer.
-    """
-
-    began_us: Micros
-    ended_us: Micros
-    pair: NodePair
-
-
-def _latest_process_outages(view: ClusterView) -> list[_Outage]:
-    """Return the latest pause or crash of each node."""
+def _latest_process_outages(view: ClusterView) -> list[Episode]:
+    """Return the latest pause or crash of each node. The observer is "", because any other node will do."""
     latest: dict[NodeId, tuple[Micros, Micros]] = {}
     for change in view.process_changes:
         if change.state in ("paused", "down"):
             latest[change.node] = (change.at_us, 0)
         elif change.state == "up" and change.node in latest and not latest[change.node][1]:
             latest[change.node] = (latest[change.node][0], change.at_us)
-    return [_Outage(*period, NodePair("", node)) for node, period in latest.items() if node in view.nodes]
+    return [Episode(*period, NodePair("", node)) for node, period in latest.items() if node in view.nodes]
 
 
-def _latest_partition_outage(view: ClusterView) -> list[_Outage]:
+def _latest_partition_outage(view: ClusterView) -> list[Episode]:
     """Return the latest partition that blocked a node's heartbeats, as a list of at most one outage."""
     ended_us = 0
     for partition in reversed(view.partitions):
         if (pair := _find_separated_pair(view, partition)) is not None:
-            return [_Outage(partition.since_us, ended_us, pair)]
+            return [Episode(partition.since_us, ended_us, pair)]
         ended_us = partition.since_us
     return []
 

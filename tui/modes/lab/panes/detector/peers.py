@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import PeerStatus
-from cluster.telemetry.heartbeat_reports import peer_samples
+from cluster.telemetry.heartbeat_reports import latest_sample
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.summary_bar import format_phi
@@ -41,10 +41,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _render_statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
     """Return the heartbeat statistics that φ is computed from, including the floor for the standard deviation."""
-    samples = peer_samples(view, *pair)
-    if not samples:
+    sample = latest_sample(view, *pair)
+    if sample is None:
         return []
-    sample = samples[-1]
     values = {"mean": sample.mean_us, "deviation": sample.std_us, "floor": sample.tuning.std_floor_us}
     return [
         (),

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last_per_node
+from cluster.telemetry.overload import disk_wait_us
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter, sorted_by_side
@@ -293,7 +294,7 @@ def _render_fault_column(
     spans: list[Span] = []
     if state == "stale":
         spans.append(("stale leader ", "stale"))
-    elif node.state is not None and node.process == "up" and node.state.disk_busy_us > 300_000:
+    elif node.state is not None and node.process == "up" and disk_wait_us(view, node.node) > 300_000:
         spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
     for fault_view in faults[:2]:
         fault = fault_view.fault

@@ -22,10 +22,11 @@ def test_active_outage_is_preferred_and_seen_from_a_running_node() -> None:
     assert selected_pair(view_of(events), AUTO) == ("n2", "n1")
 
 
-def test_ended_outage_is_followed_for_a_while() -> None:
+def test_ended_outage_is_followed_until_the_next_episode() -> None:
     pause = [process(1000, "n3", "paused"), process(2000, "n3", "up")]
-    assert selected_pair(view_of([*pause, e.SupervisorTick(at(16_000), 0)]), AUTO) == ("n1", "n3")
-    assert selected_pair(view_of([*pause, e.SupervisorTick(at(18_000), 0)]), AUTO) == ("n1", "n2")
+    assert selected_pair(view_of([*pause, e.SupervisorTick(at(600_000), 0)]), AUTO) == ("n1", "n3")
+    assert selected_pair(view_of([*pause, conviction(3000, "n2", "n1")]), AUTO) == ("n1", "n3")
+    assert selected_pair(view_of([*pause, conviction(18_000, "n2", "n1")]), AUTO) == ("n2", "n1")
 
 
 def test_partition_is_seen_from_the_largest_side() -> None:

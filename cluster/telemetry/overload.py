@@ -1,0 +1,86 @@
+"""Detects elections that no fault explains, and an overloaded machine, which is their usual cause.
+
+The evidence of overload is the *scheduling delay* of the supervisor: how late it wakes up from a sleep. The pauses that
+nodes report do not suffice, because a node also blocks on a slow disk. Measuring a sleep works on every platform.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.core.raft.roles import RoleEvent
+from cluster.core.types import SECOND, Micros, NodeId, Role
+from cluster.telemetry.events import RoleReported, SupervisorTick
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, SchedulingDelay, UnexplainedElection
+
+# How long a delay or an election counts as recent.
+RECENT_US: Micros = 20 * SECOND
+DELAYS_MAX = 16
+# An election up to this many election timeouts after a fault is attributed to the fault.
+_AFTERMATH_TIMEOUTS = 6
+# A message needs both its sender and its receiver to run, so a fraction of the election timeout is already harmful.
+_NOTABLE_DELAY_FRACTION = 1 / 3
+
+
+def with_scheduling_delay(view: ClusterView, tick: SupervisorTick) -> ClusterView:
+    """Record the tick's scheduling delay if it is long enough to disturb the nodes' timers."""
+    if view.lab is None or view.has_user_nodes or view.frozen:
+        return view
+    if tick.delay_us * view.plan.pace <= view.lab.election_min_us * _NOTABLE_DELAY_FRACTION:
+        return view
+    delays = (*view.scheduling_delays, SchedulingDelay(tick.at_us, tick.delay_us))
+    return replace(view, scheduling_delays=delays[-DELAYS_MAX:])
+
+
+def overload_delay_us(view: ClusterView) -> Micros:
+    """Return the longest recent scheduling delay if the machine is overloaded, or else 0."""
+    delays_us = [delay.delay_us for delay in view.scheduling_delays if view.now_us - delay.at_us < RECENT_US]
+    if view.lab is None or not delays_us:
+        return 0
+    # One short delay also happens on an idle machine.
+    return max(delays_us) if len(delays_us) > 1 or delays_us[0] >= view.lab.election_min_us else 0
+
+
+def disk_wait_us(view: ClusterView, node: NodeId) -> Micros:
+    """Return the age of the node's oldest pending write, or 0 if the write is more likely waiting for a CPU."""
+    state = view.nodes[node].state
+    return 0 if state is None or is_starved(view, node) else state.disk_busy_us
+
+
+def is_starved(view: ClusterView, node: NodeId) -> bool:
+    """Return whether the node's late writes are explained by overload, and not by an injected disk fault."""
+    return bool(overload_delay_us(view)) and not any(
+        fault.node == node and fault.disk != "ok" for fault in view.plan.nodes
+    )
+
+
+def with_unexplained_election(view: ClusterView, event: RoleReported) -> ClusterView:
+    """Record the election that `event` starts, unless it is a cluster's first, or a fault or a command caused it."""
+    if event.role != Role.CANDIDATE or view.lab is None or not view.leader_terms:
+        return view
+    if event.cause is not None and event.cause.code is RoleEvent.LEADERSHIP_TRANSFER:
+        return view
+    elections = view.unexplained_elections
+    # A reset starts again at term 1, and several candidates can share a term.
+    if event.term <= view.leader_terms[-1].term or (elections and elections[-1].term == event.term):
+        return view
+    if is_disturbed(view):
+        return view
+    elections = (*elections, UnexplainedElection(event.at_us, event.term))
+    return replace(view, unexplained_elections=elections[-LEADER_TERMS_MAX:])
+
+
+def is_disturbed(view: ClusterView) -> bool:
+    """Return whether a fault is active or has just ended, or a node is paused or down."""
+    if view.faults or any(node.process in ("paused", "down") for node in view.nodes.values()):
+        return True
+    if view.lab is None or not view.past_faults:
+        return False
+    since_end_us = lab_us(view, view.now_us) - lab_us(view, view.past_faults[-1].ended_us)
+    return since_end_us < _AFTERMATH_TIMEOUTS * view.lab.election_min_us
+
+
+def count_recent_elections(view: ClusterView) -> int:
+    """Count the recent elections that no fault or command explains."""
+    return sum(view.now_us - election.at_us < RECENT_US for election in view.unexplained_elections)

@@ -1,0 +1,132 @@
+"""The advised setting tolerates the same pause, at the stated cost, and stays on screen with the pause's chart."""
+
+from __future__ import annotations
+
+from statistics import mean
+
+import pytest
+
+from cluster.commands import parse
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.types import MS, SECOND
+from cluster.sim.commands import execute_command
+from cluster.sim.setup import Setup
+from cluster.sim.world import World
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.view import EMPTY
+from tests.marks import exhaustive_except
+from tests.tui.modes.lab.test_controller import Bench
+from tests.tui.row_text import line_with, lines
+from tests.tui.sample_heartbeats import at, conviction, process, report, tuned, view_of
+from tests.tui.sample_raft_gossip import state
+from tui.modes.lab.panes import narrator, plain_text
+from tui.modes.lab.panes.detector import chart, description
+from tui.modes.lab.panes.detector.advice import advise
+
+
+class SimulatedLab:
+    def __init__(self, seed, nodes=5, **tuning):
+        self.view = EMPTY
+        setup = Setup(seed=seed, nodes=nodes, schedule=(), uniform_environment=True, tuning=tuple(tuning.items()))
+        self.world = World(setup, self._listen)
+        self.world.begin()
+        self.run("workload off", 5)
+
+    def _listen(self, event):
+        if not isinstance(event, HistoryLine):
+            self.view = fold(self.view, event)
+
+    def run(self, command, seconds):
+        """Run a command, let time pass, and return the new suspicions."""
+        began_us = self.world.now
+        execute_command(self.world, parse(command))
+        assert self.world.run_until(lambda: self.world.now >= began_us + seconds * SECOND, 10**7)
+        return [verdict for verdict in self.view.verdicts if verdict.is_suspected and verdict.at_us >= began_us]
+
+
+def check_advice(lab, pause_s):
+    assert lab.run(f"pause n2 {pause_s}s", pause_s + 2)
+    advice = advise(lab.view)
+    interval_us = lab.view.tuning.interval_us
+
+    def check_detection(stated_us):
+        detections_us = [verdict.detection_us for verdict in lab.run("crash n3", stated_us / SECOND * 1.2 + 1)]
+        assert len(detections_us) == len(lab.view.nodes) - 1
+        # The last heartbeat precedes the crash by up to one round, and takes further rounds to spread.
+        assert mean(detections_us) == pytest.approx(stated_us, abs=2 * interval_us, rel=0.05)
+        lab.run("restart n3", 3)
+
+    assert lab.run(advice.command, 1) == []
+    assert advise(lab.view) is None
+    check_detection(advice.tuned_detection_us)
+    for _ in range(3):
+        assert lab.run(f"pause n2 {pause_s}s", pause_s + 1.03) == []
+    lab.run("undo", 1)
+    check_detection(advice.detection_us)
+
+
+@pytest.mark.parametrize("detector", DETECTORS)
+@pytest.mark.parametrize("pause_s", exhaustive_except((2, 3, 5, 9), [3]))
+def test_advice_is_true_in_the_simulator(detector, pause_s):
+    check_advice(SimulatedLab(pause_s, detector=detector), pause_s)
+
+
+@pytest.mark.parametrize("tuning", [{"threshold": "16"}, {"interval": "250ms"}])
+def test_advice_accounts_for_the_other_settings(tuning):
+    check_advice(SimulatedLab(1, **tuning), 3)
+
+
+def dashboard_after_pause(pause_ms, later_ms, screen):
+    """Return a dashboard that has watched n2 pause at 5 s, and has run for `later_ms` after the pause."""
+    resumed_ms = 5000 + pause_ms
+    bench = Bench(view_of([]), screen=screen)
+    changes = {
+        5000: [process(5000, "n2", "paused")],
+        5500: [conviction(5406)],
+        resumed_ms: [process(resumed_ms, "n2", "up")],
+    }
+    for ms in range(100, resumed_ms + later_ms + 1, 100):
+        is_silent = 5000 < ms < resumed_ms
+        heard = report(ms, ms - 5000, alive=ms < 5406) if is_silent else report(ms, 0, [0])
+        bench.store.apply_events((*changes.get(ms, ()), heard, state("n3", at(ms), 3, role="leader")))
+    return bench
+
+
+@pytest.mark.parametrize("later_s", [1, 20, 40])
+@pytest.mark.parametrize(
+    ("screen", "pane", "hint"),
+    [("live", narrator, "A to apply, 7 for the chart"), ("detector", description, "A to apply")],
+)
+def test_advice_fits_80_columns_and_one_key_applies_it(later_s, screen, pane, hint):
+    bench = dashboard_after_pause(3000, later_s * 1000, screen)
+    text = "".join(lines(pane.rows(bench.store.view, bench.store.ui, 80, 2)))
+    assert text.startswith(
+        " n2 was suspected in a 3.0 s pause. acceptable-pause 3.2s tolerates it, but detects a crash in 3.5 s, "
+        f"not 0.4 s. Press {hint}"
+    )
+    assert bench.press("A").sent == ["tune acceptable-pause 3.2s"]
+    assert "Type 'tune acceptable-pause 3.2s' to apply" in plain_text.describe_status(bench.store.view)[0]
+
+
+def test_key_explains_that_there_is_nothing_to_apply():
+    bench = dashboard_after_pause(3000, 1000, "live")
+    bench.store.apply_events((tuned(9000, acceptable_pause_us=4000 * MS),))
+    dashboard = bench.press("A")
+    assert (dashboard.sent, len(dashboard.said)) == ([], 1)
+
+
+@pytest.mark.parametrize("pause_ms", [3000, 9000])
+def test_chart_holds_the_whole_episode_until_the_next(pause_ms):
+    def drawn(bench):
+        return chart.rows(bench.store.view, bench.store.ui, 118, 28)
+
+    early, late = (dashboard_after_pause(pause_ms, later_ms, "detector") for later_ms in (2000, 90_000))
+    assert "─█PAUSED (ALIVE)" in line_with(drawn(late), "n2 state")
+    for row in ("n2 state", "▸akka", "heartbeats"):
+        assert line_with(drawn(late), row) == line_with(drawn(early), row)
+    assert "88.0 s ago" in line_with(drawn(late), "lab time")
+    late.store.apply_events((process(pause_ms + 95_000, "n2", "down"), e.SupervisorTick(at(pause_ms + 96_000), 0)))
+    assert "PAUSED" not in line_with(drawn(late), "n2 state")
+    assert "now" in line_with(drawn(late), "lab time")

@@ -1,0 +1,98 @@
+"""The narrator reports elections that no fault explains, and blames an overloaded machine instead of the disk."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.raft.reasons import RoleReason
+from cluster.core.raft.roles import RoleEvent
+from cluster.core.types import MS, SECOND
+from cluster.supervisor.process import sleep_and_measure_delay
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.quorum import has_working_disk
+from tests.tui import sample_views as views
+from tests.tui.row_text import lines
+from tests.tui.sample_views import NOW
+from tui.modes.lab.panes import narrator, why
+from tui.modes.lab.panes.causes import explain_disk_problem
+from tui.state import UiState
+
+LATE_TICKS = [e.SupervisorTick(NOW, 0, 90 * MS), e.SupervisorTick(NOW, 0, 410 * MS)]
+
+
+def elections(count, code=RoleEvent.PRE_VOTE_WON):
+    return [
+        event
+        for term in range(9, 9 + count)
+        for event in (
+            e.RoleReported("n3", NOW + term, "candidate", term, None, "", RoleReason(code)),
+            e.RoleReported("n3", NOW + term, "leader", term, "n3", ""),
+        )
+    ]
+
+
+def sentence(*events, view=None):
+    return narrator.current_sentence(fold_all(view or views.healthy(), events))[0]
+
+
+def test_elections_without_a_fault_are_not_healthy():
+    assert sentence(*elections(3)).startswith("Leadership is unstable: 3 elections without a fault")
+    assert sentence(*elections(3), e.SupervisorTick(NOW + 21 * SECOND, 0)).startswith("Healthy")
+
+
+def test_elections_that_the_user_caused_are_not_churn():
+    assert sentence(*elections(3, RoleEvent.LEADERSHIP_TRANSFER)).startswith("Healthy")
+    loss = views.fault(1, "loss", "loss all 70%", ())
+    assert sentence(loss, *elections(2), e.FaultEnded(NOW, 1, "healed", ""), *elections(4)).startswith("Healthy")
+
+
+@pytest.mark.parametrize(
+    ("symptom", "effect"),
+    [
+        (elections(1), "elections"),
+        ([e.SuspicionChanged("n1", NOW, "n2", True, 80, "akka", 450 * MS)], "false suspicions"),
+    ],
+)
+def test_overload_is_named_with_its_remedy_in_80_columns(symptom, effect):
+    view = fold_all(views.healthy(), [*LATE_TICKS, *symptom])
+    assert "".join(lines(narrator.rows(view, UiState(), 80, 2))) == (
+        f" This machine is overloaded: CPU waits of 410 ms cause {effect}. "
+        "Stop other programs, or use --profile lan. Press - to slow the lab."
+    )
+    assert "overloaded" in why.explain_problems(view)[0][0][0]
+
+
+def test_overload_needs_both_evidence_and_a_symptom():
+    assert sentence(*LATE_TICKS).startswith("Healthy")
+    assert sentence(LATE_TICKS[0], *elections(2)).startswith("Leadership is unstable")
+
+
+@pytest.mark.parametrize("is_overloaded", [False, True])
+def test_late_write_is_blamed_on_the_disk_only_without_overload(is_overloaded):
+    view = views.healthy()
+    waiting = replace(view.nodes["n3"].state, disk_busy_us=1_500 * MS)
+    view = fold_all(view, [*(LATE_TICKS if is_overloaded else ()), waiting, e.DiskStalled("n3", NOW, 600 * MS)])
+    for text in (narrator.current_sentence(view)[0], view.log[-1].text, explain_disk_problem(view, "n3")):
+        assert ("disk" in text) != is_overloaded
+    assert has_working_disk(view, "n3") == is_overloaded
+
+
+def test_injected_disk_fault_is_reported_despite_overload():
+    assert "n3 has a stalled disk" in sentence(*LATE_TICKS, view=views.gray_disk())
+
+
+@pytest.mark.parametrize(("cpu_s", "delay_us"), [(0.0, 750 * MS), (0.5, 250 * MS), (0.9, 0)])
+async def test_scheduling_delay_excludes_the_supervisors_own_work(monkeypatch, cpu_s, delay_us):
+    async def oversleep(_):
+        monkeypatch.setattr("cluster.supervisor.process.now_us", lambda: SECOND)
+        monkeypatch.setattr(time, "thread_time", lambda: cpu_s)
+
+    monkeypatch.setattr("cluster.supervisor.process.now_us", lambda: 0)
+    monkeypatch.setattr(time, "thread_time", lambda: 0.0)
+    monkeypatch.setattr(asyncio, "sleep", oversleep)
+    assert await sleep_and_measure_delay(0.25) == delay_us
