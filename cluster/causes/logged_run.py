@@ -50,6 +50,15 @@ class LoggedRun(ABC):
         """Return the last step at or before a time, or None if the trace ends earlier."""
         return self.step_times.step_at(at_us)
 
+    @abstractmethod
+    def to_trace_time(self, host_us: Micros) -> Micros:
+        """Convert a time on the host's clock to the clock of the steps."""
+
+    def step_at_host_time(self, host_us: Micros) -> int:
+        """Return the last step at or before a time on the host's clock."""
+        step = self.step_at(max(0, self.to_trace_time(host_us)))
+        return self.steps_available if step is None else step
+
     def advance_to(self, step: int) -> bool:
         """Return whether the trace already has `step`. There is nothing to simulate."""
         return step <= self.steps_available

@@ -252,7 +252,10 @@ class CommandExecutor:
         return "the lab will keep running: reattach with `faultline attach`, or stop it with `faultline attach --stop`"
 
     def _set_tracing(self, command: model.Messages, issuer: str) -> str:
-        self._lab.nodes.set_tracing(on=command.on)
+        nodes = self._lab.nodes
+        if self._lab.is_recorded and not nodes.was_trace_requested:
+            nodes.set_tracing(on=False)  # a recorded trace must begin with each node's whole state
+        nodes.set_tracing(on=command.on)
         return "message recording on" if command.on else "message recording off"
 
     def _set_pace(self, command: model.SetPace | model.StepPace, issuer: str) -> str:

@@ -73,7 +73,8 @@ class Lab:
         self._committed = CommittedProgress(Path(resources.nodes_dir))
         self.fleet = Fleet(children, event_hub, resources.first_epoch)
         self.checkers = checkers = self._create_checkers(record_history)
-        self.nodes = ConnectedNodes(self.clock, tracing=spec.tracing)
+        self.is_recorded = bool(spec.record)
+        self.nodes = ConnectedNodes(self.clock, tracing=spec.tracing, traces_by_default=spec.rolling_trace)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
         self.launcher = self.launcher_type(
             spec, resources, event_hub, self.fleet, self.fault_table, self.nodes, self.clients

@@ -119,11 +119,16 @@ class NodeConnection:
 
 
 class ConnectedNodes:
-    """The connected nodes by name, and the control state for those that connect later."""
+    """The connected nodes by name, and the control state for those that connect later.
 
-    def __init__(self, clock: LabClock, *, tracing: bool = False) -> None:
+    Attributes:
+        was_trace_requested: Whether a user has ever turned tracing on. Until then, the trace is not recorded.
+    """
+
+    def __init__(self, clock: LabClock, *, tracing: bool = False, traces_by_default: bool = False) -> None:
         self._clock = clock
-        self.tracing = tracing
+        self.tracing = tracing or traces_by_default
+        self.was_trace_requested = tracing
         self._connections: dict[NodeId, NodeConnection] = {}
         self._plan = FaultPlan()
         self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
@@ -190,6 +195,7 @@ class ConnectedNodes:
 
     def set_tracing(self, *, on: bool) -> None:
         self.tracing = on
+        self.was_trace_requested |= on
         self._broadcast(SetTracing(on))
 
     # ---- breakpoints --------------------------------------------------------------------------------------------
@@ -197,7 +203,7 @@ class ConnectedNodes:
     def set_breakpoints(self, patterns: tuple[str, ...]) -> None:
         """Replace the breakpoints, and turn tracing on if there are any."""
         self._breakpoints = SetBreakpoints(patterns, self._breakpoints.version + 1)
-        if patterns and not self.tracing:
+        if patterns:
             self.set_tracing(on=True)
         self._broadcast(self._breakpoints)
 

@@ -216,7 +216,7 @@ async def _serve(
         on_last_operator_left=partial(_end_unless_kept, lab, end),
         on_debug_request=partial(handle_debug_request, lab.nodes, lab.time),
     )
-    relay = DebugRelay(lab.time, attach_server, output_files.write_trace_frame)
+    relay = DebugRelay(lab.nodes, lab.time, attach_server, output_files.write_trace_frame)
     collector = Collector(
         lab.fleet,
         event_hub,

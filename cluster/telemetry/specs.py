@@ -120,6 +120,8 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     tuning: tuple[tuple[str, str], ...] = ()  # the (parameter, value) pairs of `--set`, applied after the profile
     # Run a user's nodes, named in `node_names`, instead of the built-in ones.
     user_nodes: UserNodeOptions | None = msgspec.field(default=None, name="own")
+    # Trace for the dashboard's `W` key, unless the lab is large or busy. Unlike `tracing`, this is not recorded.
+    rolling_trace: bool = False
 
 
 class StartupSucceeded(msgspec.Struct, frozen=True, array_like=True, tag="opened"):

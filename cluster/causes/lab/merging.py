@@ -160,6 +160,8 @@ class TraceMerger:
         """Write a turn. After a gap in the node's trace, also write the first full state that the node reports."""
         if report.input == TRACE_STARTED and node in self._fields:
             self._stale.add(node)  # tracing was off
+        elif node not in self._fields and report.input not in (START, TRACE_STARTED):
+            self._write_gap_start(node, GapCause.DROPPED)  # the trace begins after the node's first report
         if node not in self._stale or not report.raft_state:
             self._write_turn(node, report)
             return

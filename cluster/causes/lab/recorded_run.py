@@ -102,11 +102,10 @@ class RecordedRun(LoggedRun):
     def step_times(self) -> StepTimes:
         return self._merger.clock.step_times
 
+    def to_trace_time(self, host_us: Micros) -> Micros:
+        return self._merger.clock.to_trace_time(host_us)
+
     @property
     def violation_step(self) -> int:
         """The last step before an invariant violation was detected, or 0 if the lab had no violation."""
-        return (
-            0
-            if self.violation is None
-            else self.step_at(self._merger.clock.to_trace_time(self.violation.at_us)) or self.steps_available
-        )
+        return 0 if self.violation is None else self.step_at_host_time(self.violation.at_us) or self.steps_available

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections import deque
+
 from cluster.causes.step_times import StepTimes
 from cluster.core.types import Micros
+
+_FREEZES_MAX = 10_000
 
 
 class TraceClock:
@@ -13,6 +17,7 @@ class TraceClock:
         self.step_times = StepTimes()
         self._zero_host_us = began_host_us  # moves forward by the length of each freeze
         self._frozen_since_host_us: Micros = 0
+        self._freezes: deque[tuple[Micros, Micros]] = deque(maxlen=_FREEZES_MAX)  # host times of start and end
 
     @property
     def is_frozen(self) -> bool:
@@ -24,6 +29,7 @@ class TraceClock:
     def unfreeze(self, host_us: Micros) -> None:
         if self.is_frozen:
             self._zero_host_us += host_us - self._frozen_since_host_us
+            self._freezes.append((self._frozen_since_host_us, host_us))
             self._frozen_since_host_us = 0
 
     def add_step(self, host_us: Micros) -> tuple[int, Micros]:
@@ -31,5 +37,6 @@ class TraceClock:
         return self.step_times.add_step((self._frozen_since_host_us or host_us) - self._zero_host_us)
 
     def to_trace_time(self, host_us: Micros) -> Micros:
-        """Convert a host time to trace time, capped at the time of the newest step."""
-        return min(self.step_times.time_of(self.step_times.last_step), host_us - self._zero_host_us)
+        """Convert a past host time to trace time."""
+        frozen_later_us = sum(end_us - max(start_us, host_us) for start_us, end_us in self._freezes if end_us > host_us)
+        return host_us - self._zero_host_us + frozen_later_us

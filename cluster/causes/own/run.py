@@ -98,6 +98,9 @@ class ObservedRun(LoggedRun):
         """A one-line warning if messages are missing from the trace, or ""."""
         return f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
 
+    def to_trace_time(self, host_us: Micros) -> Micros:
+        return host_us - self.opened.at_us
+
     def add_event(self, event: Event) -> None:
         """Queue a lab event, or the batch of the router's log that the event carries."""
         match event:

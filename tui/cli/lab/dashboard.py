@@ -96,7 +96,7 @@ async def _start_and_show(
     sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
-    if spec.tracing:
+    if spec.tracing or spec.rolling_trace:
         session.buffer_trace()  # the nodes start before the dashboard does
     ui = UiState(ascii=ascii_only).with_mode_fields(LabState, recording=bool(spec.record))
     script = ScriptTracker(script_steps, session.name)

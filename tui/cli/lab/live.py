@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
+from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
@@ -29,6 +30,8 @@ from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, 
 if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
 
+# A larger lab is traced only on request, because each node reports its view of every other node.
+ROLLING_TRACE_NODES_MAX = 9
 _NO_BREAK = "\0"  # placeholder for a non-breaking space
 
 
@@ -141,7 +144,10 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 @set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option(
-    "--messages", is_flag=True, help="Enable message tracing at startup, for the message timeline and --record."
+    "--messages/--no-messages",
+    default=None,
+    help="Trace messages from the start, and include them in --record. By default, the dashboard traces a lab of up to "
+    f"{ROLLING_TRACE_NODES_MAX} nodes for the W key, but does not record its messages.",
 )
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option(
@@ -185,7 +191,7 @@ def command(
     bugs: tuple[str, ...],
     tuning: tuple[TuningChange, ...],
     record: str,
-    messages: bool,
+    messages: bool | None,
     script: str,
     data: str,
     damaged: bool,
@@ -231,7 +237,7 @@ def command(
         injected_bugs=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
         keep=keep,
         record=record,
-        tracing=messages,
+        tracing=bool(messages),
         data_dir=data,
         base_port=base_port or 0,
         workload_rate=rate,
@@ -250,6 +256,7 @@ def command(
         from tui.cli.lab.lines import run_line_client
 
         return run_line_client(spec, steps)
+    spec = replace(spec, rolling_trace=messages is None and len(nodes_of(spec)) <= ROLLING_TRACE_NODES_MAX)
     return start_and_show_lab(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
 
 

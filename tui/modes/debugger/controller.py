@@ -40,6 +40,7 @@ from tui.state import PreviewLine, UiState
 
 if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
+    from tui.modes.debugger.why_key import WhyKey
 
 # Pane numbers, as in `UiState.pane`.
 DIAGRAM_PANE = 1
@@ -59,6 +60,7 @@ class DebuggerController(Controller):
         dashboard = context.dashboard
         self._attached: DebugTarget | None = None
         self._timeline: TimelineTab | None = None
+        self._why_key: WhyKey | None = None
         self._navigator = navigator = self.navigator_class(store)
         self._search = navigator.search
         self._line = CommandLine(
@@ -91,7 +93,7 @@ class DebuggerController(Controller):
             "freeze-or-resume": self._toggle_freeze,
             "debug-command": self._line.open,
             "timeline": self._open_tab,
-            "why-suspected": lambda: self._timeline_tab().explain_suspicion(),
+            "why-suspected": lambda: self._get_why_key().press(),
         }
         if target is not None:
             self.attach(target)
@@ -130,9 +132,10 @@ class DebuggerController(Controller):
         self._handlers[action.name]()
 
     def _open_tab(self) -> None:
-        if not self._store.ui.has_lab or self._store.ui.screen == "timeline":
+        if not self._store.ui.has_lab or (self._store.ui.screen == "timeline" and not self._is_answering):
             self._lab_controller.show_screen("timeline")
             return
+        self._get_why_key().forget()
         self._timeline_tab().open()
 
     def collect_trace(self) -> None:
@@ -147,13 +150,27 @@ class DebuggerController(Controller):
             self._timeline = TimelineTab(self._context, self)
         return self._timeline
 
-    def run_command_at(self, step: int | None, command: str) -> None:
-        """Select the event numbered `step` (the newest if None), run `command` there and focus its output."""
-        if step is None:
-            self._navigator.go_to_end()
-        else:
-            self._navigator.go_to(step)
-        self.run_command(command, focus_output=True)
+    def select_newest_row(self) -> None:
+        self._navigator.go_to_end()
+
+    def _get_why_key(self) -> WhyKey:
+        if self._why_key is None:
+            from tui.modes.debugger.why_key import WhyKey
+
+            self._why_key = WhyKey(self._context, self._timeline_tab(), self._show_answer)
+        return self._why_key
+
+    @property
+    def _is_answering(self) -> bool:
+        return self._why_key is not None and self._why_key.is_active
+
+    async def _show_answer(self, step: int, command: str, notice: str) -> None:
+        """Run a `why` command at `step`, focus its output, and select the event that it explains."""
+        self._navigator.go_to(step)
+        await self._execute_and_show_result(command, step, focus_output=True)
+        if self._view.command == command:
+            self._navigator.go_to(self._view.reasons[0].step, self._view.reasons[0].message_id)
+            self._navigator.show_notice(notice)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear `ui.filter` when the user enters or leaves the debugger screen.
@@ -233,6 +250,9 @@ class DebuggerController(Controller):
         elif self._store.ui.zoom:
             self._store.dispatch(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM_PANE)
+        elif self._why_key is not None and self._why_key.go_back():
+            self._target.clear_output()
+            self._navigator.go_to_end()
         elif self._view.command:
             self._target.clear_output()
             self._focus_pane(DIAGRAM_PANE)
@@ -318,16 +338,17 @@ class DebuggerController(Controller):
         # `drop` and `delay` default to the selected message.
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
+        step = selection.selected_step(self._view, self._store.ui)
         self._dashboard.run_in_background(
-            self._execute_and_show_result(line, focus_output=focus_output), COMMAND_TASK_NAME
+            self._execute_and_show_result(line, step, focus_output=focus_output), COMMAND_TASK_NAME
         )
 
-    async def _execute_and_show_result(self, line: str, *, focus_output: bool) -> None:
+    async def _execute_and_show_result(self, line: str, step: int, *, focus_output: bool) -> None:
         """Send a command to the target, then update the selection and the focus for its result."""
         previous_branch = self._view.current_name
         previous_output = self._view.output_lines
         try:
-            destination = await self._target.run_command(line, selection.selected_step(self._view, self._store.ui))
+            destination = await self._target.run_command(line, step)
         except FaultlineError as error:
             self._navigator.show_notice(str(error))
             return
@@ -337,7 +358,7 @@ class DebuggerController(Controller):
             self._navigator.go_to(destination.step, destination.message)
         if self._view.output_lines is not previous_output:
             self._store.dispatch(r.StateChanged(replace(self._state, why_index=0)))
-            if focus_output and self._view.command:
+            if focus_output and self._view.command and self._store.ui.screen == "timeline":
                 self._focus_pane(WHY_PANE)
         if destination is not None and not self._view.command and self._is_why_focused:
             self._focus_pane(DIAGRAM_PANE)  # the command only moved the selection

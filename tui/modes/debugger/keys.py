@@ -51,13 +51,15 @@ ACTIONS: tuple[Action, ...] = (
     ),
     Action(
         name="why-suspected",
-        scope="detector",
+        scope="lab-and-timeline",
         keys=("W", "shift+w"),
         key_label="W",
         group="look",
         label="Why",
-        description="Open the timeline and explain why the selected observer does or does not suspect the peer. "
-        "Starts message tracing.",
+        description="Explain the selected event, node or φ cell, or else the latest election, suspicion, rumor or "
+        "failed check. Press W again for the next question, and esc to go back.",
+        keywords="ask why a node was suspected or elected",
+        order=-2,
     ),
     Action(
         name="select-previous-message",

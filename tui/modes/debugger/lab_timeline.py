@@ -1,7 +1,8 @@
 """Builds the timeline, a sequence diagram of messages, for a lab of faultline's built-in Raft and gossip nodes.
 
 The data passes through three stages:
-1. While tracing is on, each node sends *reports*, such as "received a vote request and sent a vote".
+1. While tracing is on, each node sends *reports*, such as "received a vote request and sent a vote". A `RollingTrace`
+   stores them.
 2. A `RecordedRun` merges the reports of all nodes in time order into the *trace*.
 3. The timeline object, a `DebugRun`, turns the trace into diagram rows and answers debugger commands about it.
 
@@ -11,28 +12,23 @@ The data passes through three stages:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes import debug_commands
-from cluster.causes.claims import TraceIncomplete
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram_rows import DiagramRow, is_first_start
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.reasons import Reason
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import MS, Micros
 from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
-from cluster.telemetry.control import BreakpointReached, TraceBatch
-from cluster.telemetry.events import Event, ProcessChanged
-from cluster.telemetry.input_kinds import START, TRACE_STARTED
-from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
-from cluster.telemetry.turns import GapCause
+from cluster.session.rolling_trace import RollingTrace
+from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun
@@ -43,17 +39,8 @@ from tui.modes.debugger.view import Branch
 _REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
 # Reports that span this much lab time are merged in one go. Key presses are handled between two such slices.
 _MERGE_SLICE_US: Final[Micros] = 100 * MS
-# If no report arrives for this long, tracing is considered off. A traced node reports far more often.
-_REPORT_TIMEOUT_US: Final[Micros] = 1_000 * MS
-_BEFORE_TRACE_TEXT: Final = "before the trace"
-NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND  # a trace younger than this has "just started"
-# The next three notices are for command output that needs events from before the start of the trace.
-NEW_TRACE_NOTICE = (
-    "Tracing has just started, so earlier suspicions and other events cannot be explained. "
-    "Try again after the event recurs."
-)
-BEFORE_TRACE_NOTICE = "Events from before tracing began cannot be explained. Try again after a new event."
-TOO_OLD_NOTICE = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
+# An excerpt continues for this long after the moment that it is about.
+_EXCERPT_TAIL_US: Final[Micros] = 2_000 * MS
 
 
 def _reject_file_write(name: str, data: bytes) -> None:
@@ -71,7 +58,7 @@ class _TimelineDebugger(ReadOnlyDebugger[RecordedRun]):
 
 
 class BuiltinLabTimeline(PollingTimeline):
-    """The timeline of a running lab. Feed it with `add_reports` and `add_events`.
+    """The timeline of a running lab. It either follows the lab, or shows an *excerpt*: a period in the past.
 
     Args:
         get_cluster_view: Returns the lab's current state.
@@ -84,71 +71,78 @@ class BuiltinLabTimeline(PollingTimeline):
 
     def __init__(
         self,
+        rolling_trace: RollingTrace,
         get_cluster_view: Callable[[], ClusterView],
         is_shown: Callable[[], bool],
         send_command: Callable[[str], None],
     ) -> None:
+        self._rolling_trace = rolling_trace
         self._get_cluster_view = get_cluster_view
         self._send = send_command
-        self._merged_us = get_cluster_view().latest_event_us
-        self._last_report_us: Micros | None = None
-        super().__init__(
-            _TimelineDebugger(_create_run(get_cluster_view(), self._merged_us), _reject_file_write), is_shown
-        )
+        self._start = (0, 0)  # the arguments of `RollingTrace.find_segment`
+        self._until_us: Micros = 0
+        self._position = -1  # of the next item to read from `rolling_trace`; -1 starts a new trace
+        self._started_us: Micros = 0
+        self.merged_us: Micros = 0  # the host time up to which the trace is complete
+        super().__init__(_TimelineDebugger(_create_run(get_cluster_view()), _reject_file_write), is_shown)
 
-    def restart(self) -> None:
-        """Start a new trace when the next report arrives, and keep the old trace until then.
+    @property
+    def is_following(self) -> bool:
+        return self._until_us == END_OF_TIME_US
 
-        Call this after the dashboard was suspended, because a suspended dashboard misses reports.
+    async def load(self, at_us: Micros, lead_s: int, *, follows: bool) -> None:
+        """Show the trace from `lead_s` seconds before the host time `at_us`, as an excerpt unless `follows` is set.
+
+        The timeline stays as it is if it already includes that period.
         """
-        self._last_report_us = None
+        async with self._debugger_lock:
+            segment = self._rolling_trace.find_segment(at_us, lead_s)
+            is_long_enough = self.is_following or (not follows and at_us < self._until_us)
+            if not (is_long_enough and segment is not None and self._includes(segment.start_us)):
+                self._start = (at_us, lead_s)
+                self._until_us = END_OF_TIME_US if follows else at_us + _EXCERPT_TAIL_US
+                self._position = -1
+        await self.refresh()
 
-    @property
-    def has_started(self) -> bool:
-        """Whether the trace has started: a report has arrived, and `restart` has not been called since."""
-        return self._last_report_us is not None
-
-    @property
-    def is_receiving(self) -> bool:
-        """Whether a report has arrived recently, which shows that tracing is on."""
-        return (
-            self._last_report_us is not None
-            and self._get_cluster_view().now_us - self._last_report_us < _REPORT_TIMEOUT_US
-        )
-
-    def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
-        """Queue a batch of one node's reports for merging. The first batch starts the trace."""
-        if not isinstance(reports, TraceBatch):  # the tab ignores breakpoints
-            return
-        missed = reports.dropped_count
-        if not self.has_started:
-            first = next(iter(decode_turn_reports(reports.body)), None)
-            if first is None:
-                return
-            self._debugger.run = _create_run(self._get_cluster_view(), first.at_us)
-            self._debugger.step = 0
-            self._merged_us = first.at_us
-            # If tracing was already on, the nodes' initial state was missed: mark the gap.
-            missed += not (isinstance(first, TurnReport) and first.input in (START, TRACE_STARTED))
-        self._debugger.run.add_reports(reports.node, reports.body, missed)
-        self._last_report_us = self._get_cluster_view().latest_event_us
-
-    def add_events(self, events: Iterable[Event]) -> None:
-        """Queue lab events, such as faults, for merging. Events are ignored until the trace has started."""
-        for event in events if self.has_started else ():
-            self._debugger.run.add_event(event)
+    def _includes(self, host_us: Micros) -> bool:
+        run = self._debugger.run
+        return self._started_us <= host_us and run.step_at_host_time(host_us) >= run.trace.first_step
 
     async def _extend_trace(self) -> None:
-        """Merge the queued reports and events into the trace."""
+        """Merge the stored reports and events into the trace. Start a new trace if some of them are gone."""
         view = self._get_cluster_view()
         # The newest reports stay queued, because earlier ones from other nodes may still arrive.
-        until_us = view.latest_event_us - _REPORT_DELAY_MAX_US
-        while self.has_started and self._merged_us < until_us:
-            self._merged_us = min(self._merged_us + _MERGE_SLICE_US, until_us)
-            self._debugger.run.merge_until(self._merged_us)
+        until_us = min(self._until_us, view.latest_event_us - (0 if view.closed else _REPORT_DELAY_MAX_US))
+        is_complete = self._position >= 0 and self.merged_us >= self._until_us
+        if is_complete or not (self._rolling_trace.has_position(self._position) or self._start_trace(view)):
+            return
+        while self.merged_us < until_us:
+            self.merged_us = min(self.merged_us + _MERGE_SLICE_US, until_us)
+            self._queue_items(self.merged_us + _REPORT_DELAY_MAX_US)
+            self._debugger.run.merge_until(self.merged_us)
             await asyncio.sleep(0)
-        if view.closed:
-            self._debugger.run.merge_until(END_OF_TIME_US)
+
+    def _start_trace(self, view: ClusterView) -> bool:
+        """Start a new trace, and return True. Return False if no reports are stored yet."""
+        segment = self._rolling_trace.find_segment(*self._start)
+        if segment is None:
+            return False
+        self._debugger.run = _create_run(view)
+        self._debugger.step = 0
+        for event in segment.opening:
+            self._debugger.run.add_event(event)
+        self._position = segment.position
+        self._started_us = self.merged_us = segment.start_us
+        return True
+
+    def _queue_items(self, until_us: Micros) -> None:
+        while items := self._rolling_trace.read(self._position, until_us):
+            self._position += len(items)
+            for item in items:
+                if isinstance(item, TraceBatch):
+                    self._debugger.run.add_reports(item.node, item.body, item.dropped_count)
+                else:
+                    self._debugger.run.add_event(item)
 
     def _build_branch(self) -> Branch:
         """Return the trace so far with its diagram rows, as the `Branch` that the screen draws."""
@@ -157,22 +151,13 @@ class BuiltinLabTimeline(PollingTimeline):
 
     def _describe_lab_status(self) -> str:
         view = self._get_cluster_view()
+        if not self.is_following:
+            return "excerpt"
         if view.closed:
             return "lab stopped"
         if view.frozen:
             return "lab frozen"
-        return "lab running" if self.is_receiving or not self.has_started else "tracing off"
-
-    def describe_missing_history(self, causes: Iterable[Reason]) -> str:
-        """Return a notice if one of the `causes` that the `why` command listed is older than the trace, or else ""."""
-        gaps = (reason.claim for reason in causes if isinstance(reason.claim, TraceIncomplete))
-        if not any(gap.cause is GapCause.BEFORE_TRACE for gap in gaps):
-            return ""
-        if self._debugger.run.is_trimmed:
-            return TOO_OLD_NOTICE
-        branch = self.view.branch
-        is_new = branch.time_of_step(branch.step_count) < NEW_TRACE_AGE_MAX_US
-        return NEW_TRACE_NOTICE if is_new else BEFORE_TRACE_NOTICE
+        return "lab running" if self._rolling_trace.is_receiving or self._position < 0 else "tracing off"
 
     async def run_command(self, line: str, step: int) -> Destination | None:
         """Send a lab command or `undo` to the lab, or answer a query such as `why` about the trace at `step`.
@@ -185,30 +170,14 @@ class BuiltinLabTimeline(PollingTimeline):
         return await super().run_command(line, step)
 
 
-def _create_run(view: ClusterView, start_us: Micros) -> RecordedRun:
-    """Create a `RecordedRun` with a new trace from `start_us` on.
-
-    The trace begins with the lab's current process states, faults and violations.
-    """
+def _create_run(view: ClusterView) -> RecordedRun:
+    """Create an empty run whose clock starts with the lab's, so that its times match those of the event log."""
     assert view.lab is not None, "the timeline opens only after the lab has started"
-    run = RecordedRun(replace(view.lab, at_us=start_us, nodes=tuple(view.nodes)), over=False)
-    earlier_us = view.lab.at_us
-    # In a frozen lab every process is reported as paused.
-    paused = {node for one in view.faults.values() if one.fault.kind == "pause" for node in one.fault.targets}
-    for node in view.nodes.values():
-        state = "up" if node.process == "paused" and view.frozen and node.node not in paused else node.process
-        run.add_event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE_TEXT))
-    for active in view.faults.values():
-        run.add_event(replace(active.fault, at_us=earlier_us))
-    for check in view.checks.values():
-        run.add_event(replace(check, at_us=earlier_us))
-    if view.group is not None:
-        run.add_event(view.group)
-    return run
+    return RecordedRun(replace(view.lab, nodes=tuple(view.nodes)), over=False)
 
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
-    """Hide the start events that `_create_run` added for nodes that were already up. They look like restarts."""
+    """Hide the start events of the nodes that were up before the trace began. They look like restarts."""
     initial = list(takewhile(lambda row: row.events and not row.at_us, rows))
     cleaned = (
         replace(row, events=tuple(event for event in row.events if not is_first_start(event))) for row in initial

@@ -24,9 +24,11 @@ from cluster.causes.debuggable_run import DebuggableRun
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
+from cluster.causes.logged_run import LoggedRun
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import Micros
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import Destination
@@ -119,6 +121,19 @@ class DebugRun:
         finally:
             self._update_view(running_command="")
         return destination
+
+    def find_step(self, host_us: Micros, pattern: str = "") -> int:
+        """Return the step of a lab's trace at a time on the host's clock, or the first match of `pattern` from then."""
+        run = self._debugger.run
+        assert isinstance(run, LoggedRun), "a simulation has no host times"
+        step = run.step_at_host_time(host_us)
+        if not pattern:
+            return step
+        command = debug_commands.parse_command(f"find {pattern}", run.trace.protocols)
+        assert isinstance(command, debug_commands.Find), "the command starts with `find`"
+        # A node reads the clock for its events slightly before it handles the input that causes them.
+        match = next(run.find_matches(command.pattern, run.step_at_host_time(host_us - 1)), None)
+        return step if match is None else match.step
 
     def cancel_command(self) -> bool:
         """Cancel a running `blame` command, and return whether there was one. Other commands cannot be canceled."""

@@ -4,23 +4,24 @@ While *tracing* is on, the nodes report every message. The result is the *trace*
 order, numbered as *steps*. A *timeline* object holds the trace, draws it as a sequence diagram, and runs debugger
 commands such as `why`, which lists the causes of a step.
 
-Tracing starts when the tab is first opened, or at startup with `--messages`. It stays on while other tabs are shown, so
-that the trace includes the faults injected there.
+The dashboard stores the recent trace (see `RollingTrace`), and the timeline reads it only when the tab is opened. A
+large or busy lab is not traced until then.
 """
 
 from __future__ import annotations
 
 import asyncio
-from bisect import bisect_right
 from collections.abc import Callable, Coroutine, Iterable
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol
 
 from msgspec.structs import replace
 
+from cluster.causes.claims import TraceIncomplete
 from cluster.causes.detector.state import detector_at
 from cluster.causes.reasons import Reason
+from cluster.core.types import Micros
 from cluster.session.playback import Playback
-from cluster.telemetry.control import BreakpointReached, TraceBatch
+from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.lab_timeline import BuiltinLabTimeline, load_recorded_timeline
@@ -28,28 +29,24 @@ from tui.modes.debugger.polling_timeline import FIRST_DRAW_INTERVAL_S, PollingTi
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.debugger.target import DebugTarget
-from tui.modes.debugger.view import Branch, DebugView
+from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
-from tui.modes.lab.panes.detector.pair import selected_pair
+from tui.modes.lab.questions import Question, timeline_lead_s
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 
 # A read-only client cannot turn tracing on, and waits this long to find out whether it is on.
 READ_ONLY_CLIENT_WAIT_S = 1.0
-# How long `explain_suspicion` waits for a new trace to include the failure detectors' states.
+# How long a question about the present waits for a new trace to include the failure detectors' states.
 DETECTOR_STATES_WAIT_S = 3.0
 LOADING_NOTICE = "loading messages …"
 TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )
+BEFORE_TIMELINE_NOTICE = (
+    "Some causes are older than this timeline. To explain an earlier event, select it in the event log and press W."
+)
 _LIVE_TAB_STATE = DebuggerState(source=RunSource.LIVE, is_timeline_tab=True)
-
-
-@runtime_checkable
-class TracedSession(Protocol):
-    """A session that can deliver the trace of a running lab."""
-
-    def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
 
 
 class TimelineHost(Protocol):
@@ -58,7 +55,7 @@ class TimelineHost(Protocol):
     @property
     def is_attached(self) -> bool: ...
     def attach(self, target: DebugTarget) -> None: ...
-    def run_command_at(self, step: int | None, command: str) -> None: ...
+    def select_newest_row(self) -> None: ...
 
 
 class TimelineTab:
@@ -71,6 +68,7 @@ class TimelineTab:
         self._lab = context.controller_for_class(LabMode)
         self._debugger = debugger
         self._lab_timeline: BuiltinLabTimeline | None = None
+        self._run: DebugRun | None = None  # what the screen shows: a lab's timeline or a recording
         self.auto_scroll = AutoScroll(context.store)
         self._not_opening = asyncio.Event()  # clear while the tab waits to be shown
         self._not_opening.set()
@@ -81,50 +79,73 @@ class TimelineTab:
             self._dashboard.show_toast(LOADING_NOTICE)
         elif isinstance(self._session, Playback):
             self._open_replay(self._session)
-        elif isinstance(self._session, TracedSession) and self._store.view.lab is not None:
-            self._open_lab(self._session)
+        elif self._lab.rolling_trace is not None:
+            self._open_lab()
         else:
             self._dashboard.show_toast("no timeline: this session has no messages", bad=True)
 
     def collect_trace(self) -> None:
-        """Start collecting the lab's trace without opening the tab. Tracing must already be on."""
-        if self._lab_timeline is None and isinstance(self._session, TracedSession):
-            self._create_lab_timeline(self._session)
+        """Follow the lab's trace from its start, without opening the tab. Tracing must already be on."""
+        self._dashboard.run_in_background(self._get_lab_timeline().load(0, 0, follows=True), "timeline")
 
     def describe_missing_history(self, causes: Iterable[Reason]) -> str:
-        """Return a notice if one of the `causes` that `why` listed is older than the trace, or else ""."""
-        return "" if self._lab_timeline is None else self._lab_timeline.describe_missing_history(causes)
+        """Return a notice if one of the `causes` that `why` listed is older than a lab's timeline, or else ""."""
+        gaps = (reason.claim.cause for reason in causes if isinstance(reason.claim, TraceIncomplete))
+        return BEFORE_TIMELINE_NOTICE if self._lab_timeline is not None and GapCause.BEFORE_TRACE in gaps else ""
 
-    def explain_suspicion(self) -> None:
-        """Open the tab and run `why PEER suspected by OBSERVER` for the nodes that the failure detector chart shows."""
-        view = self._store.view  # read now, because a replay keeps playing while its timeline loads
-        pair = selected_pair(view, self._store.ui)
-        if pair is None:
-            self._dashboard.show_toast("nothing to explain: a failure detector needs at least two nodes", bad=True)
-            return
-        self.open()
-        command = f"why {pair.peer} suspected by {pair.observer}"
-        self._dashboard.run_in_background(self._run_command_when_shown(command, view), "timeline")
+    # ---- questions --------------------------------------------------------------------------------------------------
 
-    async def _run_command_when_shown(self, command: str, view: ClusterView) -> None:
-        """Run a debugger command once the tab is shown.
+    @property
+    def is_tracing(self) -> bool:
+        """Whether the nodes of a running lab report their messages. It is true for any other session."""
+        rolling_trace = self._lab.rolling_trace
+        return rolling_trace is None or rolling_trace.is_receiving or bool(self._store.view.closed)
 
-        For a running lab, the command applies to the newest step. For a replay, it applies to the step that `view` has
-        reached.
+    @property
+    def trace_start_us(self) -> Micros:
+        return 0 if self._lab.rolling_trace is None else self._lab.rolling_trace.start_us
+
+    def can_answer(self, question: Question) -> bool:
+        """Return False if the question is about a moment that a running lab's stored trace lacks."""
+        rolling_trace = self._lab.rolling_trace
+        return rolling_trace is None or not question.at_us or rolling_trace.covers(question.at_us)
+
+    async def open_at(self, question: Question, view: ClusterView) -> int | None:
+        """Show the timeline, and return the step at which to ask `question`, or None if there is no timeline.
+
+        `view` is the state of the lab when the user asked.
         """
-        await self._not_opening.wait()
-        # A new trace cannot explain a suspicion until it includes the state of every node's failure detector.
+        at_us = question.at_us or view.now_us
+        if self._lab.rolling_trace is not None:
+            await self._open_excerpt(question, at_us)
+        elif self._store.ui.screen != "timeline":
+            self.open()
+            await self._not_opening.wait()
+        if self._run is None or self._store.ui.screen != "timeline":
+            return None
+        if isinstance(self._run, PollingTimeline):
+            await self._run.refresh()
+            if not question.at_us:
+                return self._run.view.branch.step_count
+        return self._run.find_step(at_us, question.topic if question.is_event else "")
+
+    async def _open_excerpt(self, question: Question, at_us: Micros) -> None:
+        """Show the part of a running lab's trace that `question` needs. Turn tracing on if it is about the present."""
+        timeline = self._get_lab_timeline()
+        timeline.clear_output()
+        if self._store.ui.screen != "timeline":
+            self._show()
+        self._show_notice(LOADING_NOTICE)
+        starts_tracing = not (question.at_us or self.is_tracing or self._store.ui.observer)
+        if starts_tracing:
+            self._dashboard.submit("messages on")
+        await timeline.load(at_us, question.lead_s, follows=False)
+        # Wait for the reports of an event that has only just happened, and for the first states in a new trace.
         for _ in range(round(DETECTOR_STATES_WAIT_S / FIRST_DRAW_INTERVAL_S)):
-            if self._store.ui.screen != "timeline":
-                return  # there is no timeline, or the user has moved on
-            if self._lab_timeline is not None:
-                await self._lab_timeline.refresh()
-            if self._lab_timeline is None or self._has_detector_states():
-                break
+            if timeline.merged_us > question.at_us and (not starts_tracing or self._has_detector_states()):
+                return
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
-        is_live = self._lab_timeline is not None
-        step = None if is_live else _find_replay_step(self._store.mode_view(DebugView).branch, view)
-        self._debugger.run_command_at(step, command)
+            await timeline.refresh()
 
     def _has_detector_states(self) -> bool:
         """Return whether the trace includes the state of every running node's failure detector."""
@@ -133,9 +154,13 @@ class TimelineTab:
         return all(detector_at(branch.trace, node, branch.step_count) is not None for node in running)
 
     def restart_trace(self) -> None:
-        """Start the timeline afresh, because the dashboard was suspended and has missed messages."""
-        if self._lab_timeline is not None:
-            self._lab_timeline.restart()
+        """Start the timeline afresh, because the dashboard was suspended and has missed messages.
+
+        The built-in lab's timeline needs nothing, because it notices that the stored trace was cleared.
+        """
+
+    def _show_notice(self, text: str) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._store.ui.mode_state(DebuggerState), notice=text)))
 
     def _show(self) -> None:
         self._store.dispatch(r.ScreenChosen("timeline", self._dashboard.pane_count()))
@@ -163,6 +188,7 @@ class TimelineTab:
         async def load() -> bool:
             run = await asyncio.to_thread(self._load_recording, playback.recording.path)
             self._store.dispatch(r.StateChanged(DebuggerState(source=RunSource.RECORDING, is_timeline_tab=True)))
+            self._run = run
             self._debugger.attach(run)
             return True
 
@@ -178,60 +204,61 @@ class TimelineTab:
 
     # ---- a running lab ----------------------------------------------------------------------------------------------
 
-    def _open_lab(self, session: TracedSession) -> None:
-        """Turn tracing on if necessary and permitted, then show the timeline or report why there is none."""
+    def _open_lab(self) -> None:
+        """Turn tracing on if permitted, then show a timeline that follows the lab, or report why there is none."""
         view = self._store.view
-        timeline = self._lab_timeline or self._create_lab_timeline(session)
-        if not (timeline.is_receiving or view.closed or self._store.ui.observer):
+        timeline = self._get_lab_timeline()
+        # Even a lab that traces by default needs the command, which also starts recording the trace.
+        if not ((timeline.is_following and self.is_tracing) or view.closed or self._store.ui.observer):
             self._dashboard.submit("messages on")
-        if timeline.has_started:
+        if self.trace_start_us:
             self._show()
         elif view.closed:
             self._dashboard.show_toast("no timeline: the lab stopped before tracing started", bad=True)
         elif view.frozen:
             self._dashboard.show_toast("no messages traced yet: resume the frozen lab, then press 4", bad=True)
         elif self._store.ui.observer:
-            self._show_when_ready(lambda: self._wait_for_trace(timeline))
+            self._show_when_ready(self._wait_for_trace)
         else:
             self._show()
-            self._store.dispatch(r.StateChanged(replace(_LIVE_TAB_STATE, notice=TRACING_STARTED_NOTICE)))
-        self._dashboard.run_in_background(timeline.refresh(), "timeline")
+            self._show_notice(TRACING_STARTED_NOTICE)
+        self._dashboard.run_in_background(self._follow(timeline), "timeline")
 
-    async def _wait_for_trace(self, timeline: BuiltinLabTimeline) -> bool:
+    async def _follow(self, timeline: BuiltinLabTimeline) -> None:
+        if timeline.is_following:
+            await timeline.refresh()
+            return
+        timeline.clear_output()
+        self._debugger.select_newest_row()
+        await timeline.load(self._store.view.now_us, timeline_lead_s(self._store.view), follows=True)
+
+    async def _wait_for_trace(self) -> bool:
         """Wait up to `READ_ONLY_CLIENT_WAIT_S` for the trace to start, and return whether it did."""
         for _ in range(round(READ_ONLY_CLIENT_WAIT_S / FIRST_DRAW_INTERVAL_S)):
-            if timeline.has_started:
+            if self.trace_start_us:
                 return True
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
         self._dashboard.show_toast("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
         return False
 
-    def _create_lab_timeline(self, session: TracedSession) -> BuiltinLabTimeline:
-        """Create the lab's timeline, subscribe it to the lab's events and trace, and attach it to the screen."""
-        store = self._store
-        timeline = self._lab_timeline = BuiltinLabTimeline(
-            lambda: store.view, lambda: store.ui.screen == "timeline", self._lab.validate_and_send
-        )
-        store.listen_to_events(timeline.add_events)
-        session.subscribe_to_trace(timeline.add_reports)
-        self._attach_live_timeline(timeline)
-        return timeline
+    def _get_lab_timeline(self) -> BuiltinLabTimeline:
+        """Return the lab's timeline. On first use, create it and attach it to the screen."""
+        if self._lab_timeline is None:
+            store = self._store
+            assert self._lab.rolling_trace is not None, "the lab is running and has built-in nodes"
+            self._lab_timeline = BuiltinLabTimeline(
+                self._lab.rolling_trace,
+                lambda: store.view,
+                lambda: store.ui.screen == "timeline",
+                self._lab.validate_and_send,
+            )
+            self._attach_live_timeline(self._lab_timeline)
+        return self._lab_timeline
 
     def _attach_live_timeline(self, timeline: PollingTimeline) -> None:
         """Attach a running lab's timeline to the debugger screen, and keep it and the selection up to date."""
         self._store.dispatch(r.StateChanged(_LIVE_TAB_STATE))
+        self._run = timeline
         self._debugger.attach(timeline)
         self.auto_scroll.follow(timeline)
         self._dashboard.run_in_background(timeline.advance(), "timeline")
-
-
-def _find_replay_step(branch: Branch, view: ClusterView) -> int | None:
-    """Return the last step that a replay has reached in `view`, or None before its lab starts."""
-    if view.lab is None:
-        return None
-    changes = [*(speed.since_us for speed in view.speeds), view.now_us]
-    frozen_us = sum(
-        end_us - speed.since_us for speed, end_us in zip(view.speeds, changes[1:], strict=True) if not speed.pace
-    )
-    elapsed_us = view.now_us - view.lab.at_us - frozen_us  # trace time stops during a freeze
-    return max(1, bisect_right(range(branch.step_count + 1), elapsed_us, key=branch.time_of_step) - 1)

@@ -14,14 +14,15 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Container
 from functools import partial
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
 from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
-from cluster.core.types import NodeId, sorted_by_number
+from cluster.core.types import Micros, NodeId, sorted_by_number
+from cluster.session.rolling_trace import RollingTrace, TracedSession
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.outline import PlaybackProgress
@@ -55,14 +56,15 @@ from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PauseProm
 from tui.shell.verbs import find_verb
 from tui.state import PreviewLine, Prompt, UiState, hints
 
+if TYPE_CHECKING:
+    from tui.modes.lab.questions import Question
+
 # The panes that list the event log.
 LOG_PANES = frozenset({"events", "journal"})
 # The screens on which scrolling always moves the event log, whichever pane has the focus.
 LOG_SCREENS = frozenset({"live", "faults"})
 PLAYBACK_PERIOD_S = 0.25
-DEBUGGER_QUERY_HINT = (
-    "The :why command needs message tracing. Press 4 to start it and open the timeline, then type :why."
-)
+DEBUGGER_QUERY_HINT = "Press W to ask why. To type a question, press 4 to open the timeline, then type :why."
 MENU_HINT = "Press a key to choose a fault, then edit its command (esc to cancel)."
 
 
@@ -110,6 +112,12 @@ class LabController(Controller):
         }
         is_replay = hasattr(context.session, "seek")
         self.playback = PlaybackController(store, cast("Playback", context.session)) if is_replay else None
+        self._node_selected_us: Micros = 0  # when the user last selected a node
+        self.rolling_trace: RollingTrace | None = None  # only for a running lab of built-in nodes
+        if isinstance(context.session, TracedSession) and store.view.lab is not None and not store.view.has_user_nodes:
+            self.rolling_trace = RollingTrace(lambda: store.view)
+            store.listen_to_events(self.rolling_trace.add_events)
+            context.session.subscribe_to_trace(self.rolling_trace.add_reports)
         store.listen_to_events(self._hide_recording_indicator_on_stop)
 
     @property
@@ -152,6 +160,7 @@ class LabController(Controller):
         if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
             self.playback.seek_to_line(ui.mode_state(LabState).selected_group_id[0])
         else:
+            self._node_selected_us = self._store.view.latest_event_us
             self._dashboard.open("inspect")
 
     def _run_operator_action(self, action: Action) -> None:
@@ -210,7 +219,7 @@ class LabController(Controller):
                 )
             )
         else:
-            self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
+            self.switch_overlay_item(by)
 
     def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
         """Select other nodes for the failure detector chart, and turn off its automatic selection.
@@ -257,7 +266,8 @@ class LabController(Controller):
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
 
     def switch_overlay_item(self, by: int) -> None:
-        """Show the next or previous node in the inspector."""
+        """Select the next or previous node, which the inspector then shows."""
+        self._node_selected_us = self._store.view.latest_event_us
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def handle_escape(self) -> bool:
@@ -271,6 +281,7 @@ class LabController(Controller):
     def click(self, click: Click) -> None:
         """Select the node nearest to the click, and inspect it after a double click."""
         if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
+            self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "peers":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
             self._store.dispatch(r.StateChanged(replace(self._state, selected_node=node)))
@@ -295,6 +306,17 @@ class LabController(Controller):
             unusable_actions=find_unusable_actions(view, ui),
             episode_reports=keep_episode_reports(view, ui.mode_state(LabState).episode_reports),
         )
+
+    def ask_about_selection(self) -> Question | None:
+        """Return the question about what the user has selected, for the `W` key."""
+        from tui.modes.lab.questions import ask_about_selection  # not needed for the first frame
+
+        ui = self._store.ui
+        return ask_about_selection(self._store.view, ui, self._dashboard.focused_pane(), self._node_selected_us)
+
+    def resync(self) -> None:
+        if self.rolling_trace is not None:
+            self.rolling_trace.clear()
 
     # ---- clipboard, title and quit ----------------------------------------------------------------------------------
 

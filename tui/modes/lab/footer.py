@@ -23,7 +23,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     },
     {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **FOOTER_TAIL_PRIORITIES},
+    {"why-suspected": 1, "mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **FOOTER_TAIL_PRIORITIES},
 )
 # The keys that matter more on the Gossip screen.
 _GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}
@@ -31,7 +31,7 @@ _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
-    {"next-observer": 6, "chart-span": 3, "why-suspected": 3},
+    {"next-observer": 6, "chart-span": 3, "why-suspected": 1},
     {"command": 8, **FOOTER_TAIL_PRIORITIES},
 )
 

@@ -6,7 +6,7 @@ During a search, it marks the matches instead of the faults.
 from __future__ import annotations
 
 from functools import lru_cache
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from tui.modes.debugger.panes import lifelines, matches, selection
@@ -27,12 +27,20 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
     bar_width = max(1, width - len(times) - 1)
     line = list(_draw_bar(branch, bar_width, ui.filter))
-    line[_column_at(at_us, branch.length_us, bar_width)] = ("●", "marked")
+    line[_column_at(at_us, branch, bar_width)] = ("●", "marked")
     return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
 
 
-def _column_at(at_us: int, length_us: int, width: int) -> int:
-    return min(width - 1, at_us * width // length_us) if length_us else 0
+def _column_at(at_us: int, branch: Branch, width: int) -> int:
+    """Return the column of a time. If the trace begins in the middle of a run, so does the bar."""
+    start_us = branch.trace.turns[0].at_us if _begins_mid_run(branch) else 0
+    length_us = branch.length_us - start_us
+    return min(width - 1, max(0, at_us - start_us) * width // length_us) if length_us > 0 else 0
+
+
+def _begins_mid_run(branch: Branch) -> bool:
+    trace = branch.trace
+    return bool(trace.turns) and trace.gap_at(trace.turns[0].node, 0) is not None
 
 
 @lru_cache(maxsize=8)
@@ -44,22 +52,24 @@ def _draw_bar(branch: Branch, width: int, pattern_text: str) -> tuple[Span, ...]
         external.step: external.event.at_us for external in trace.events if isinstance(external.event, ProcessChanged)
     }
     leads = [(steps[step], _highest_term_with_leader(branch, step)) for step in sorted(steps)]
+    if _begins_mid_run(branch):  # a leader is unknown until its first report
+        leads = list(dropwhile(lambda lead: not lead[1], leads))
     # Many user-supplied protocols have no leader, or no terms.
     has_terms = not trace.protocols.has_user_nodes or any(term for _, term in leads)
     leaderless = ("▒", "warn") if has_terms else ("─", "line")
     line: list[Span] = [leaderless] * width
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
-        first = _column_at(began_us, branch.length_us, width)
-        last = _column_at(until_us, branch.length_us, width)
+        first = _column_at(began_us, branch, width)
+        last = _column_at(until_us, branch, width)
         for cell in range(first, last + 1):
             line[cell] = ("━", term_style(term)) if term else leaderless
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
-            line[min(width - 1, _column_at(at_us, branch.length_us, width) + 1)] = (str(term % 10), term_style(term))
+            line[min(width - 1, _column_at(at_us, branch, width) + 1)] = (str(term % 10), term_style(term))
     fault_times = [external.event.at_us for external in trace.events if isinstance(external.event, FaultBegan)]
     for at_us in matches.match_times(branch, pattern_text) if pattern_text else fault_times:
-        line[_column_at(at_us, branch.length_us, width)] = ("┼", "title")
+        line[_column_at(at_us, branch, width)] = ("┼", "title")
     return tuple(line)
 
 

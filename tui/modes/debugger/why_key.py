@@ -1,0 +1,123 @@
+"""The `W` key: leaves a lab screen for the answer to a question in the timeline tab, and returns from there."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from cluster.telemetry.view import ClusterView
+from tui.modes.debugger.timeline_tab import TimelineTab
+from tui.modes.lab.mode import LabMode
+from tui.modes.lab.questions import Question, list_notable_questions
+from tui.shell.controller import Context
+from tui.state import UiState
+from tui.widgets.drawing.spans import format_clock
+
+NOTHING_TO_EXPLAIN = "nothing to explain yet: select a node or an event, or inject a fault, then press W"
+TRACING_WAS_OFF = (
+    "tracing was off, which is the default in a large or busy lab. It is on now: repeat the event, then press W"
+)
+OBSERVER_CANNOT_TRACE = "cannot explain: tracing is off; an operator can start it by pressing 4"
+# The fields of `UiState` that leaving a screen resets.
+_PLACE_FIELDS = ("screen", "pane", "zoom", "scroll", "follow", "filter")
+
+
+class WhyKey:
+    """Asks the first question on a lab screen, and the next one each time `W` is pressed in the timeline.
+
+    Args:
+        show_answer: Runs a debugger command at a step, and shows its output with a notice.
+    """
+
+    def __init__(
+        self, context: Context, tab: TimelineTab, show_answer: Callable[[int, str, str], Awaitable[None]]
+    ) -> None:
+        self._store = context.store
+        self._dashboard = context.dashboard
+        self._lab = context.controller_for_class(LabMode)
+        self._tab = tab
+        self._show_answer = show_answer
+        self._questions: list[Question] = []
+        self._index = 0
+        self._origin: UiState | None = None  # where the user pressed W
+        self._answering = asyncio.Lock()
+
+    @property
+    def is_active(self) -> bool:
+        """Whether the timeline shows an answer, or will as soon as it has loaded."""
+        return bool(self._questions)
+
+    def press(self) -> None:
+        ui = self._store.ui
+        if ui.screen == "timeline" and self.is_active:
+            self._answer((self._index + 1) % len(self._questions))
+            return
+        selected = None if ui.screen == "timeline" else self._lab.ask_about_selection()
+        notable = list_notable_questions(self._store.view, ui.screen)
+        first = selected or next((question for question in notable if self._tab.can_answer(question)), None)
+        if first is None or not self._tab.can_answer(first):
+            self._report_unanswerable(first or next(iter(notable), None))
+            return
+        self._questions = list(dict.fromkeys([first, *filter(self._tab.can_answer, notable)]))
+        self._origin = None if ui.screen == "timeline" else ui
+        self._answer(0)
+
+    def go_back(self) -> bool:
+        """Return to where the user pressed W, and return whether there is such a place."""
+        origin = self._origin
+        self.forget()
+        if origin is not None:
+            self._store.set_ui_fields(**{name: getattr(origin, name) for name in _PLACE_FIELDS})
+        return origin is not None
+
+    def forget(self) -> None:
+        """Start afresh at the next press."""
+        self._questions = []
+        self._origin = None
+
+    def _answer(self, index: int) -> None:
+        self._index = index
+        questions = self._questions
+        # Read the view now, because a replay keeps playing while its timeline loads.
+        view = self._store.view
+        notice = self._describe_question(view)
+
+        async def answer() -> None:
+            async with self._answering:
+                if (questions, index) != (self._questions, self._index):
+                    return  # the user has moved on
+                step = await self._tab.open_at(questions[index], view)
+                if step is not None and self._store.ui.screen == "timeline":
+                    await self._show_answer(step, f"why {questions[index].topic}", notice)
+
+        self._dashboard.run_in_background(answer(), "timeline")
+
+    def _describe_question(self, view: ClusterView) -> str:
+        """Return the current question, and the keys that lead on."""
+        question = self._questions[self._index]
+        when = f" at {format_clock(question.at_us, view.lab.at_us)}" if view.lab and question.is_event else ""
+        sentences = [f"{question.text[:1].upper()}{question.text[1:]}{when}."]
+        if not self._tab.is_tracing:
+            sentences.append("Tracing starts now, so earlier events are unknown.")
+        if len(self._questions) > 1:
+            sentences.append(f"Press W for {self._questions[(self._index + 1) % len(self._questions)].text}.")
+        if self._origin is not None:
+            sentences.append("Press esc to go back.")
+        return " ".join(sentences)
+
+    def _report_unanswerable(self, question: Question | None) -> None:
+        view = self._store.view
+        if self._tab.is_tracing and (question is None or view.lab is None):
+            self._dashboard.show_toast(NOTHING_TO_EXPLAIN)
+        elif self._tab.is_tracing and question is not None and view.lab is not None:
+            start = format_clock(self._tab.trace_start_us, view.lab.at_us)
+            when = format_clock(question.at_us, view.lab.at_us)
+            self._dashboard.show_toast(
+                f"cannot explain {question.text} at {when}: the trace, which begins at {start}, does not include it",
+                bad=True,
+            )
+        elif self._store.ui.observer:
+            self._dashboard.show_toast(OBSERVER_CANNOT_TRACE, bad=True)
+        else:
+            self._dashboard.submit("messages on")
+            self._dashboard.show_toast(TRACING_WAS_OFF, bad=True)
