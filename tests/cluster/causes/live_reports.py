@@ -25,7 +25,7 @@ def reports(trace: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId
     for node in nodes:
         yield node, encode_turn_reports([note_of(turn, trace) for turn in trace.turns if turn.node == node])
     for lost in trace.losses:
-        report = _loss(lost, trace)
+        report = loss_report(lost, trace)
         yield report.sender, encode_turn_reports([report])
 
 
@@ -36,7 +36,7 @@ def note_of(turn: Turn, trace: RunTrace) -> RawTurn:
     return capture_turn(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
 
 
-def _loss(lost: LostMessage, trace: RunTrace) -> LossReport:
+def loss_report(lost: LostMessage, trace: RunTrace) -> LossReport:
     letter = trace.find_message(lost.number)
     assert letter is not None
     sent = letter.sent

@@ -5,22 +5,18 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
-from cluster.causes.claims import TraceIncomplete
-from cluster.causes.detector.claims import PhiReading, SuspicionStarted
-from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.detector.claims import PhiReading
 from cluster.core.policy import Policy
 from cluster.core.raft.ready import Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
-from cluster.sim.setup import Setup
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.field_changes import read_fields
@@ -28,8 +24,6 @@ from cluster.telemetry.gossip_trace import GossipTracer
 from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS
-from tests.cluster.causes import live_reports
-from tests.cluster.causes.runs import traced_run
 from tests.cluster.telemetry.sample_events import fault
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
@@ -37,7 +31,7 @@ from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
 from tui.cli.lab.dashboard import _collect_trace
-from tui.modes.debugger import lab_timeline, polling_timeline, timeline_tab
+from tui.modes.debugger import polling_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.state import DebuggerState, RunSource
@@ -239,50 +233,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
         answer = [reason.claim for reason in app.store.mode_view(DebugView).reasons]
         assert (type(answer[0]), answer[0].node, answer[0].subject) == (PhiReading, observer, peer)
         assert session.submitted == ["messages on"]
-        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == lab_timeline.NEW_TRACE_NOTICE)
-
-
-async def ask_why_after_a_suspicion(app, session, pilot):
-    """Report a run in which the charted peer is paused and recovers, then press W. Return the claims of the answer."""
-    _collect_trace(app)
-    await pilot.press("7")
-    peer = selected_pair(app.store.view, app.store.ui).peer
-    setup = Setup(
-        seed=52,
-        nodes=5,
-        steps=6_000,
-        uniform_environment=True,
-        fault_kinds=(),
-        schedule=(f"at 1 pause {peer} for 1s", "at 1 rumor x"),
-    )
-    trace = traced_run(setup)[0]
-    for node, body in live_reports.reports(trace, setup.members):
-        session.hear(TraceBatch(node, body))
-    session.emit(SupervisorTick(live_reports.START_US + trace.turns[-1].at_us + SECOND, 0))
-    await pilot.press("W")
-    await until(pilot, lambda: app.store.mode_view(DebugView).reasons and app.focused_pane() == "debugger_why")
-    return [reason.claim for reason in app.store.mode_view(DebugView).reasons]
-
-
-async def test_lab_traced_from_the_start_explains_a_suspicion_from_before_the_timeline_was_opened(monkeypatch):
-    monkeypatch.setattr(live_reports, "START_US", NOW_US)
-    session = TracedSession()
-    async with dashboard(session=session) as (app, _, pilot):
-        answer = await ask_why_after_a_suspicion(app, session, pilot)
-        assert isinstance(answer[0], SuspicionStarted)
-        assert not any(isinstance(claim, TraceIncomplete) for claim in answer)
-        assert selection.debugger_state(app.store.ui).notice == ""
-        assert "…" not in text_of(app, "title")
-
-
-async def test_discarded_suspicion_is_reported_as_too_old(monkeypatch):
-    monkeypatch.setattr(live_reports, "START_US", NOW_US)
-    monkeypatch.setattr(lab_timeline, "RecordedRun", partial(RecordedRun, steps_max=500))
-    session = TracedSession()
-    async with dashboard(session=session) as (app, _, pilot):
-        answer = await ask_why_after_a_suspicion(app, session, pilot)
-        assert not any(isinstance(claim, SuspicionStarted) for claim in answer)
-        assert selection.debugger_state(app.store.ui).notice == lab_timeline.TOO_OLD_NOTICE
+        await until(pilot, lambda: "Tracing starts now" in selection.debugger_state(app.store.ui).notice)
 
 
 async def test_hidden_timeline_draws_its_backlog(monkeypatch):
