@@ -26,7 +26,7 @@ from cluster.causes.export import Export
 from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.pattern_parser import ROLES
-from cluster.causes.patterns import Match, Pattern, event_types, resolve_targets
+from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event_types, resolve_targets
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
@@ -355,7 +355,10 @@ class ReadOnlyDebugger(Generic[RunT]):
             if gaps:
                 no_match = f"no match for '{command.pattern.text}' up to step {step}"
                 return f"{no_match}, but the trace is incomplete; {render(gaps[0])}"
-            return f"no match for '{command.pattern.text}' up to step {step}{self._suggest_later_step(command.pattern)}"
+            no_match = f"no match for '{command.pattern.text}'"
+            if command.pattern.event == ROLE_OR_LEADER_CHANGE:
+                no_match = f"{command.pattern.text} has no active fault, and no change of role"
+            return f"{no_match} up to step {step}{self._suggest_later_step(command.pattern)}"
         return f"step {self.step if command.step is None else command.step}: {NO_PROTOCOL_EVENT_TEXT}"
 
     def _no_message_text(self, message_id: int) -> str:

@@ -171,6 +171,8 @@ class DebuggerController(Controller):
         if self._view.command == command:
             self._navigator.go_to(self._view.reasons[0].step, self._view.reasons[0].message_id)
             self._navigator.show_notice(notice)
+        else:
+            self._navigator.show_notice(f"{self._state.notice}. Press esc to go back.")
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear `ui.filter` when the user enters or leaves the debugger screen.

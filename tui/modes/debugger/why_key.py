@@ -13,7 +13,7 @@ from tui.shell.controller import Context
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock
 
-NOTHING_TO_EXPLAIN = "nothing to explain yet: select a node or an event, or inject a fault, then press W"
+NOTHING_TO_EXPLAIN = "no election, suspicion or failed check to explain: select a node or an event, then press W"
 TRACING_WAS_OFF = (
     "tracing was off, which is the default in a large or busy lab. It is on now: repeat the event, then press W"
 )

@@ -34,6 +34,7 @@ from tui.modes.lab.key_commands import command_of_key, find_unusable_actions
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.window import keep_episode_reports
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
+from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.playback import Playback, PlaybackController
@@ -55,6 +56,7 @@ from tui.shell.keys import rejection_message
 from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
 from tui.shell.verbs import find_verb
 from tui.state import PreviewLine, Prompt, UiState, hints
+from tui.widgets.drawing.spans import text_of
 
 if TYPE_CHECKING:
     from tui.modes.lab.questions import Question
@@ -279,14 +281,27 @@ class LabController(Controller):
         return True
 
     def click(self, click: Click) -> None:
-        """Select the node nearest to the click, and inspect it after a double click."""
+        """Select the φ cell or the node nearest to the click, and inspect the node after a double click."""
         if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "peers":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
-            self._store.dispatch(r.StateChanged(replace(self._state, selected_node=node)))
+            state = replace(self._state, selected_node=node)
+            if click.pane == "phi" and (peer := self._find_phi_column(click)) not in ("", node):
+                state = replace(state, observer_node=node, selected_node=peer)
+            self._store.dispatch(r.StateChanged(state))
             if click.click_count == 2:
                 self._open_inspector()
+
+    def _find_phi_column(self, click: Click) -> NodeId:
+        """Return the node in whose column of the φ matrix a click is, or "" if it is not on a number."""
+        view = self._store.view
+        pane = self._dashboard.visible_panes("phi")[0]
+        header, *body = phi.rows(view, self._store.ui, pane.content_width, pane.content_height)
+        # Line 0 is the border, and line 1 the header. A row of the matrix starts with its observer's label.
+        labels = {line: row[0][0].strip() for line, row in enumerate(body, 2) if row}
+        is_cell = labels.get(click.line) in view.nodes and click.column > phi.LABEL_WIDTH
+        return find_nearest_node(text_of([header]), click.column - 1, view.nodes) if is_cell else ""
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Return `ui` brought up to date with the cluster after a change. `before`, the previous state, is not used.

@@ -69,7 +69,8 @@ def ask_about_selection(view: ClusterView, ui: UiState, pane: str, node_selected
         group = groups[selected_index(groups, ui)]
         identity = (group.first_us, group.kind, group.nodes[0])
         return _ask_about_line(view, next(line for line in view.log if (line.at_us, line.kind, line.node) == identity))
-    if (ui.screen == "detector" or pane == "phi") and (pair := selected_pair(view, ui)) is not None:
+    selects_pair = ui.screen == "detector" or (pane == "phi" and state.observer_node)
+    if selects_pair and (pair := selected_pair(view, ui)) is not None:
         return _ask_about_pair(view, pair)
     if ui.screen == "gossip" and 0 < state.rumour_index < len(view.rumours):
         return _ask_about_rumour(view, view.rumours[-1 - state.rumour_index].began_us)

@@ -46,9 +46,6 @@ _COPY_RENDERER_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker
 
 
 class UserNodeController(LabController):
-    # Shown if the user types a debugger command, such as `why`, outside the timeline (the debugger's screen).
-    debugger_query_hint = "Press 4 to open the timeline, then type :why."
-
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         store = context.store

@@ -53,7 +53,7 @@ _FOOTER_GROUPS = (
     {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
+    {"why-suspected": 3, "mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
 )
 _SERVER_FOOTER_GROUPS = (
     {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},

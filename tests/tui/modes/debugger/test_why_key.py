@@ -137,7 +137,7 @@ async def test_past_suspicion_is_explained_without_preparation_and_escape_return
         lab.play_until(9.5)
         await lab.pilot.press(screen_key, "z")
         await painted(lab.pilot)
-        assert "W Why" in text_of(lab.app, "footer")
+        assert "W Why" in text_of(lab.app, "keys")
         before = lab.app.store.ui
         first, *causes = await lab.why()
         assert (type(first), first.subject) == (SuspicionStarted, subject)
@@ -218,6 +218,17 @@ async def test_node_selected_after_the_latest_event_is_explained():
             node = "n3"
         await lab.why()
         assert lab.debug_view.command == f"why {node}"
+
+
+async def test_clicked_phi_cell_is_explained():
+    async with running_lab() as lab:
+        lab.play_until(9.5)
+        await painted(lab.pilot)
+        lines = text_of(lab.app, "phi").splitlines()
+        row = next(number for number, text in enumerate(lines) if text[1:].split()[:1] == ["n4"])
+        await lab.pilot.click("#phi", offset=(lines[1].index("n2"), row))
+        await lab.why()
+        assert lab.debug_view.command == "why n2 suspected by n4"
 
 
 async def test_failed_check_comes_first():

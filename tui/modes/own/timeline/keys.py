@@ -20,6 +20,8 @@ HELP_HEADING_BY_GROUP = {"interception": "Intercept messages", **debugger_keys.H
 # Help texts that replace the debugger's, by action name.
 _DESCRIPTIONS = {
     "timeline": "Show the messages and their causes, and deliver, drop or edit held messages.",
+    "why-suspected": "Explain the selected event or node, or else the failed check or the latest leader change. "
+    "Press W again for the next question, and esc to go back.",
     "search-run": "Search for a value or text in message bodies, a type or an event: '17', '17 lost', "
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
@@ -78,7 +80,7 @@ ACTIONS = (
         (
             action
             for action in debugger_keys.ACTIONS
-            if action.scope in ("tabs", "debugger") and action.name != "columns-of-voters"
+            if action.scope != "edit-run" and action.name != "columns-of-voters"
         ),
         _DESCRIPTIONS,
     ),

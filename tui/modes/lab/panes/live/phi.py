@@ -132,10 +132,13 @@ def _format_phi_values(view: ClusterView, ui: UiState, observer: NodeId, subject
         if node.process == "up" and node.state is not None
         else (NO_DATA,) * len(subjects)
     )
+    state = ui.mode_state(LabState)
     spans: list[Span] = []
     for subject, tenths in zip(subjects, values, strict=True):
         if subject == observer or tenths < 0:
             spans.append(_render_shade(SELF if subject == observer else NO_DATA, ui))
+        elif (observer, subject) == (state.observer_node, state.selected_node):
+            spans.append((format_phi(tenths).rjust(3), "cursor"))
         else:
             spans.append((format_phi(tenths).rjust(3), _number_style(tenths, threshold)))
     return spans
