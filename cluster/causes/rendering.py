@@ -32,7 +32,7 @@ _LOSS_CAUSE_TEXTS: Final = {
 }
 # For each cause of a gap in the trace, the phrase that says when the missing events happened.
 GAP_PERIOD_TEXTS: Final = {
-    GapCause.BEFORE_TRACE: "before tracing began",
+    GapCause.BEFORE_TRACE: "before this trace begins",
     GapCause.TRACING_OFF: "while tracing was off",
     GapCause.DROPPED: "while trace records were dropped",
 }

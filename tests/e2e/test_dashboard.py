@@ -285,3 +285,16 @@ def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.until(r"3/3 QUORUM \[[●★]+\]", "no faults", "HEAL +isolate n2")
     t.press("q", "q")
     t.wait_for_exit()
+
+
+def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
+    t = terminal(80, 24)
+    t.start("live", "--seed", "3")
+    t.until(*HEALTHY, "W Why")
+    t.press("g", "3")
+    t.until(r"SUSPECT +n1")
+    t.until(r"CLEAR +n1")
+    t.press("W")
+    t.until(r"n\d suspects n1 after", "fault #1 began: pause n1 for 3s", "Why n. suspected n1")
+    t.press("Escape")
+    t.until("NODES", "EVENTS")

@@ -19,7 +19,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
 ENTRIES_SHOWN_MAX: Final = 20  # the newest ones
-UNKNOWN_CONTENT_TEXT: Final = "content unknown: written before tracing began, or not yet replicated"
+UNKNOWN_CONTENT_TEXT: Final = "content unknown: written before this trace begins, or not yet replicated"
 
 
 def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from cluster.causes.lab.merging import TraceMerger
@@ -10,7 +12,10 @@ from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_turn
 from cluster.clock.monotonic import now_us
+from cluster.session.recorded_trace import load_recorded_run
+from cluster.session.recording import Recording
 from cluster.telemetry.control import TraceBatch
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
@@ -75,3 +80,22 @@ async def test_buffered_reports_reach_a_later_subscriber(labs: Labs) -> None:
     batches: list[TraceBatch] = []
     lab.session.subscribe_to_trace(batches.append)
     assert find_running_leader(view) in {batch.node for batch in batches}
+
+
+@pytest.mark.parametrize("is_requested", [False, True])
+async def test_rolling_trace_is_recorded_only_on_request(labs, tmp_path, is_requested):
+    path = str(tmp_path / "lab.flt")
+    lab = await labs.open(LabSpec(nodes=3, seed=7, rolling_trace=True, record=path))
+    batches = []
+    lab.session.subscribe_to_trace(batches.append)
+    await lab.until(lambda _: len({batch.node for batch in batches}) == 3)
+    if is_requested:
+        await lab.order("messages on")
+    count = len(batches)
+    await lab.until(lambda _: len(batches) > count + 300)
+    await labs.close()
+    with closing(Recording(path)) as recording:
+        assert recording.has_trace == is_requested
+        if is_requested:
+            trace = load_recorded_run(recording).trace
+            assert {turn.node for turn in trace.turns if turn.input_kind == TRACE_STARTED} == {"n1", "n2", "n3"}

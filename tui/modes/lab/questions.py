@@ -165,7 +165,7 @@ def _ask_about_rumour(view: ClusterView, began_us: Micros) -> Question | None:
     at_us = min(view.now_us, began_us + _RUMOUR_WAIT_MAX_US, *later)
     if {learned.node for learned in rumour.learned} >= view.nodes.keys():
         at_us = min(at_us, rumour.learned[-1].at_us + SECOND)
-    return Question("rumor", f"how the rumor from {rumour.origin} spread", at_us, lead_s=_lead_s(began_us, at_us))
+    return Question("rumor", f"how the rumor {rumour.text[:30]!r} spread", at_us, lead_s=_lead_s(began_us, at_us))
 
 
 def _ask_about_violation(view: ClusterView) -> Iterator[Question]:

@@ -122,11 +122,21 @@ def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> N
     assert [verb.verb for verb in VERBS if verb.usage.split(" · ")[0] not in shown] == []
 
 
-def test_dashboard_accepts_messages_without_record(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("options", "tracing", "rolling_trace"),
+    [
+        ("", False, True),
+        ("-n 9", False, True),
+        ("-n 10", False, False),
+        ("--messages", True, False),
+        ("--no-messages", False, False),
+    ],
+)
+def test_dashboard_traces_a_small_lab_by_default(monkeypatch, options, tracing, rolling_trace):
     specs = []
     monkeypatch.setattr("tui.cli.lab.dashboard.start_and_show_lab", lambda spec, *_, **__: specs.append(spec) or GOOD)
-    assert run(["live", "--messages"]) == GOOD
-    assert [(spec.tracing, spec.record) for spec in specs] == [(True, "")]
+    assert run(["live", *options.split()]) == GOOD
+    assert [(spec.tracing, spec.rolling_trace) for spec in specs] == [(tracing, rolling_trace)]
 
 
 def test_headless_messages_option_requires_record(capsys: pytest.CaptureFixture[str]) -> None:

@@ -31,6 +31,7 @@ from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import why_key
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
+from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 
 # A follower is paused twice, the second time too briefly to be suspected. Later the leader is partitioned.
@@ -221,7 +222,7 @@ async def test_node_selected_after_the_latest_event_is_explained():
 
 
 async def test_clicked_phi_cell_is_explained():
-    async with running_lab() as lab:
+    async with running_lab(selectors={"phi": phi.rows}) as lab:
         lab.play_until(9.5)
         await painted(lab.pilot)
         lines = text_of(lab.app, "phi").splitlines()
