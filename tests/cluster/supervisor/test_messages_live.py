@@ -93,7 +93,7 @@ async def test_rolling_trace_is_recorded_only_on_request(labs, tmp_path, is_requ
         await lab.order("messages on")
     count = len(batches)
     await lab.until(lambda _: len(batches) > count + 300)
-    await labs.close()
+    await lab.session.close(end=True)
     with closing(Recording(path)) as recording:
         assert recording.has_trace == is_requested
         if is_requested:
