@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from cluster.commands import display_command
 from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
+from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import NodeId, Role
 from cluster.telemetry import events, rumours, traffic
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
@@ -258,16 +259,19 @@ def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterV
         election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
         return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {election_term}: {event.reason}")
+    reason = event.reason
+    if event.cause is not None and event.cause.code is RoleEvent.STORAGE_STALLED and is_starved(view, event.node):
+        reason = "the overloaded machine delayed a write"
     after = record_resignation(
         end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
         event.at_us,
-        humanize_durations(event.reason),
+        humanize_durations(reason),
     )
     if after is view:
         return view
     led_term = next(leader_term.term for leader_term in reversed(after.leader_terms) if leader_term.node == event.node)
-    text = event.reason if view.has_user_nodes and not led_term else f"term {led_term}: {event.reason}"
+    text = reason if view.has_user_nodes and not led_term else f"term {led_term}: {reason}"
     return _add_log_line(after, event.at_us, event.node, "RESIGN", text)
 
 
@@ -358,7 +362,7 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
 
 
 def _on_disk_stalled(view: ClusterView, event: events.DiskStalled) -> ClusterView:
-    cause = "the overloaded machine delayed a write" if is_starved(view, event.node) else "disk stalled"
+    cause = "overload delayed a write" if is_starved(view, event.node) else "disk stalled"
     text = f"steps down: {cause} for {format_duration(event.duration_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 

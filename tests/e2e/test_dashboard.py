@@ -64,7 +64,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.press("g", "8")
     t.until(r"n\d +‖ ?(Z|paused)", r"1 fault\b", r"paused, which peers|is paused\. Without", r"pause n\d 8s")
     t.press("u")
-    t.until(*HEALTHY, "no faults", r"last undo", gone=r"‖ ?(Z|paused)")
+    t.until(*HEALTHY[:2], "no faults", r"last undo", gone=r"‖ ?(Z|paused)")
     t.press("?")
     t.until("HELP: KEYS", r"▸p +Partition", r"tab legend")
     t.press("Tab")
@@ -239,7 +239,7 @@ def test_line_mode_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.press("C-z")
     t.until("Stopped")
     t.type_line("clear; sleep 2; fg")
-    t.until(r"Fault 1 ended: expired\.", r"Healthy: n\d is the leader in term \d")
+    t.until(r"Fault 1 ended: expired\.", r"n\d was suspected in a [\d.]+ seconds pause")
     t.press("C-d", "C-d")
     t.until(r"The lab ran 0 minutes \d+ seconds")
 

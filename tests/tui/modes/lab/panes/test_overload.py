@@ -80,6 +80,8 @@ def test_late_write_is_blamed_on_the_disk_only_without_overload(is_overloaded):
     for text in (narrator.current_sentence(view)[0], view.log[-1].text, explain_disk_problem(view, "n3")):
         assert ("disk" in text) != is_overloaded
     assert has_working_disk(view, "n3") == is_overloaded
+    resigned = e.RoleReported("n3", NOW, "follower", 8, None, "disk stalled", RoleReason(RoleEvent.STORAGE_STALLED))
+    assert ("disk" in fold_all(view, [resigned]).log[-1].text) != is_overloaded
 
 
 def test_injected_disk_fault_is_reported_despite_overload():
