@@ -13,14 +13,17 @@ from __future__ import annotations
 import fcntl
 import os
 import stat
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import msgspec
 
-from cluster.core.errors import UNDECODABLE, EnvironmentFailed, NewerFormat, UsageError
+from cluster.core.errors import UNDECODABLE, CorruptLog, EnvironmentFailed, NewerFormat, UsageError
+from cluster.core.raft.membership import Membership, decode_membership
+from cluster.core.raft.messages import EntryKind, Snapshot
 from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
-from cluster.supervisor.initial_voters import infer_initial_voters
+from cluster.storage import segment_files, snapshot_files, wal_replay
 from cluster.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
 from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
@@ -162,3 +165,63 @@ def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
         raise EnvironmentFailed(f"cannot write {path / 'opened'}: {error.strerror}") from error
     write_membership(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
     return times_opened * 10_000
+
+
+def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
+    """Return the initial voters among `nodes`, which must be sorted by number. Return () if they are unknown.
+
+    They define the quorum until the first membership change. These sources are tried in order:
+    1. The voters in the newest snapshot.
+    2. The voters before the earliest membership change in any log.
+    3. The nodes from n1 up to the highest-numbered node that has a Raft term on disk.
+
+    The inference relies on a new lab's initial voters being its first nodes: n1, n2, and so on.
+
+    A corrupt log or snapshot raises no error here, because the affected node reports it when it starts.
+    """
+    disks = {node: disk for node in nodes if (disk := _read_node_disk(directory / node)) is not None}
+    snapshots = [snapshot for _, snapshot in disks.values() if snapshot is not None]
+    if snapshots:  # a snapshot's membership is committed, and precedes the remaining entries of every log
+        newest = max(snapshots, key=lambda snapshot: snapshot.index).membership
+        return tuple(node for node in newest.voters if node in nodes)
+    changes = [change for log, _ in disks.values() for change in _membership_changes(log)]
+    if changes:
+        return _voters_before_change(min(changes, key=lambda change: change[0])[1], nodes)
+    # Only voters have seen a term, and every initial voter has, unless it was down from the start.
+    with_term = [number for number, node in enumerate(nodes, 1) if node in disks and disks[node][0].hard.term]
+    return tuple(nodes[: max(with_term, default=0)])
+
+
+def _read_node_disk(directory: Path) -> tuple[wal_replay.Replay, Snapshot | None] | None:
+    """Return a node's log, up to any damage, and its newest snapshot. Return None if the files cannot be read."""
+    log = wal_replay.Replay()
+    snapshot = None
+    paths = segment_files.list_segments(directory)
+    try:
+        # The records before the damage in a log are still used. If they were ignored, an initial voter with a truncated
+        # log would be permanently mistaken for a node that joined later.
+        with suppress(CorruptLog):
+            for path in paths:
+                segment_files.read_segment(log, path, last=path == paths[-1])
+        with suppress(CorruptLog):
+            snapshot = snapshot_files.read_newest(directory)
+    except (NewerFormat, OSError):
+        return None
+    return log, snapshot
+
+
+def _membership_changes(log: wal_replay.Replay) -> Iterator[tuple[int, Membership]]:
+    """Yield (log index, new membership) for each membership change in a log."""
+    for index, entry in enumerate(log.entries, log.first_index):
+        if entry.kind == EntryKind.CONFIG:
+            yield index, decode_membership(entry.data)
+
+
+def _voters_before_change(first: Membership, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
+    """Return the voters before the first membership change, given `first`, the membership that it produced."""
+    if first.outgoing:  # a change by joint consensus lists the previous voters
+        return tuple(node for node in first.outgoing if node in nodes)
+    # Any other change either added a learner or removed one node, so infer the previous voters as a prefix of `nodes`.
+    count = max(position for position, node in enumerate(nodes, 1) if node in first.voters)
+    is_last_voter_removed = count == len(first.voters) and not (first.learners or first.goal)
+    return tuple(nodes[: count + is_last_voter_removed])

@@ -16,7 +16,9 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Iterable
 
+from cluster.check.acked_writes import DurabilityResult, check_acked_writes
 from cluster.clock.monotonic import now_us
 from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
 from cluster.core.kv.validation import validation_error
@@ -34,12 +36,10 @@ from cluster.telemetry.control import (
 from cluster.telemetry.histories import completion_fields, describe_reply, first_process_number, invocation_value
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import WorkloadSpec
-from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.control_link import MessageToClient, SupervisorLink
 from cluster.workload.kv_client import KeyValueClient
 from cluster.workload.lab_loop import loop_time_us
 from cluster.workload.operation_chooser import SLOTS_PER_CLIENT, ChosenOperation, OperationChooser
-from cluster.workload.pace import Pacer
 from cluster.workload.router import Router
 
 _SCAN_ATTEMPTS = 12
@@ -47,6 +47,74 @@ _SCAN_RETRY_DELAY_S = 0.25
 # The policy for an operator's `put` command, which is retried. With more than one attempt, the client opens a session,
 # which lets the store recognize a retry and apply the write only once.
 _OPERATOR_POLICY = ClientPolicy(attempts=2)
+# Missed operations to make up after a stall. Sending the whole backlog at once would distort the measurements.
+CATCH_UP_OPERATIONS = 2
+
+
+class Pacer:
+    """A rate limiter. Await `wait` before every operation."""
+
+    def __init__(self, rate: float) -> None:
+        self.rate = rate
+        self._due = 0.0
+        self._changed = asyncio.Event()
+
+    def set(self, rate: float) -> None:
+        """Change the rate, in operations per second."""
+        if rate != self.rate:
+            self.rate = rate
+            self._due = 0.0
+            self._changed.set()
+
+    async def wait(self) -> None:
+        """Wait until the next operation is due."""
+        loop = asyncio.get_running_loop()
+        while True:
+            self._changed.clear()
+            wait_s = self._reserve_next_start(loop.time())
+            if wait_s is not None and wait_s <= 0:
+                return
+            try:
+                await asyncio.wait_for(self._changed.wait(), wait_s)
+            except TimeoutError:
+                return
+
+    def _reserve_next_start(self, now: float) -> float | None:
+        """Reserve the next start time and return the seconds until it, or None if the rate is 0."""
+        if self.rate <= 0:
+            return None
+        interval = 1.0 / self.rate
+        self._due = max(self._due + interval, now - CATCH_UP_OPERATIONS * interval)
+        return self._due - now
+
+
+class AcknowledgedWrites:
+    """The last acknowledged number of each slot, by key.
+
+    A *slot* is a key to which only this client writes, always with a higher number than before. If a slot later holds
+    less than its last acknowledged number, an acknowledged write was lost.
+    """
+
+    def __init__(self) -> None:
+        self._acked: dict[str, int] = {}
+        self.total = 0  # all acknowledgements, including superseded ones
+
+    def acknowledge(self, slot: str, number: int) -> None:
+        """Record that the write of `number` to the key `slot` was acknowledged."""
+        assert number > self._acked.get(slot, 0), "each slot has one writer and increasing numbers"
+        self._acked[slot] = number
+        self.total += 1
+
+    def snapshot(self) -> AcknowledgedWrites:
+        """Return an independent copy."""
+        copy = AcknowledgedWrites()
+        copy._acked = dict(self._acked)
+        copy.total = self.total
+        return copy
+
+    def compare(self, items: Iterable[tuple[str, str]]) -> DurabilityResult:
+        """Count the lost writes, given the (key, value) pairs of a linearizable scan. A non-number counts as lost."""
+        return check_acked_writes(self._acked, {key: int(value) for key, value in items if value.isdecimal()})
 
 
 class Client:

@@ -10,10 +10,10 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 import msgspec
 
@@ -21,19 +21,42 @@ from cluster.clock import lab_clock
 from cluster.processes import rundir
 from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.zygote import fork_zygote
-from scenarios.record_writer import LineFile
+from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import Outcome, UnexpectedExit
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
 from scenarios.run.plan import RunPlan
 from scenarios.run.proxies import PROXY_APP, Proxies, prepare_proxies
 from scenarios.run.servers import modules_to_preload, prepare_servers
-from scenarios.run.traces import Traces
 from scenarios.spec.backends import server_names
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished
 from scenarios.watch.request import Accepted
 from scenarios.watch.server import RunAttachServer
+
+
+class Traces:
+    """One trace file per process, created on its first event.
+
+    A trace holds the events that a process reports about itself. The incident's checker (its oracle) uses the
+    trace to confirm that a run exercised the failure, and the dashboard displays it.
+
+    A trace is never used as evidence of a violation.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._files: dict[str, LineFile] = {}
+
+    def write(self, process: str, event: str, fields: Mapping[str, Any]) -> None:
+        """Append an event. A `mono_ns` in `fields` overrides the current time."""
+        if process not in self._files:
+            self._files[process] = LineFile(self._folder / f"{process}.jsonl")
+        self._files[process].write({"mono_ns": now_ns(), "process": process, "event": event, **fields})
+
+    def close(self) -> None:
+        for file in self._files.values():
+            file.close()
 
 
 class UiProcess(msgspec.Struct, frozen=True):

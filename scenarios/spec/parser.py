@@ -5,7 +5,9 @@ An invalid spec never starts a run. All of its errors are reported at once, each
 
 from __future__ import annotations
 
+import math
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import Any
@@ -14,12 +16,12 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
+from cluster.text.input_limits import SPEC_NUMBER_MAX
 from cluster.text.plaintext import look_alike_hint
 from scenarios.spec.aliases import convert_to_internal_names, path_as_written
 from scenarios.spec.consistency import numbered_process_names, spec_errors
 from scenarios.spec.faults import expand_in_turn_faults
 from scenarios.spec.model import IncidentSpec
-from scenarios.spec.numbers import number_errors, without_invalid_numbers
 from scenarios.spec.positions import line_by_key, nearest_line
 from scenarios.spec.processes import expand_process_counts
 from scenarios.spec.schema import SchemaCheck
@@ -134,3 +136,34 @@ def _syntax_hint(error: DocumentError, text: str) -> str:
         return ""
     column = f" (column {error.column})" if error.column else ""
     return column + look_alike_hint(text.split("\n")[error.line - 1])
+
+
+def number_errors(value: object, key: str = "") -> Iterator[str]:
+    """Yield an error for each number in a parsed spec that is `nan`, infinite or too large.
+
+    Each error starts with the number's path in the spec. `key` is the path of `value`, or "" for the whole spec.
+    """
+    if isinstance(value, dict):
+        for name, item in value.items():
+            yield from number_errors(item, f"{key}.{name}" if key else name)
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from number_errors(item, f"{key}[{index}]")
+    elif (
+        isinstance(value, int | float) and not abs(value) <= SPEC_NUMBER_MAX and not _is_unlimited_argument(key, value)
+    ):
+        yield f"{key}: expected a finite number within ±{SPEC_NUMBER_MAX:,}, got {value}"
+
+
+def without_invalid_numbers(value: Any) -> Any:
+    """Return a parsed spec with 1 in place of each out-of-range number, so that validation can continue."""
+    if isinstance(value, dict):
+        return {name: without_invalid_numbers(item) for name, item in value.items()}
+    if isinstance(value, list):
+        return [*map(without_invalid_numbers, value)]
+    return 1 if isinstance(value, int | float) and not abs(value) <= SPEC_NUMBER_MAX else value
+
+
+def _is_unlimited_argument(key: str, value: float) -> bool:
+    """Return whether this is an infinite process argument, which the incident's own code may read as "no limit"."""
+    return key.startswith("proc[") and ".args." in key and math.isinf(value)

@@ -10,6 +10,7 @@ Records are not validated here. They are validated when the verdict is computed.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
@@ -17,9 +18,8 @@ import msgspec
 from msgspec.structs import replace
 
 from scenarios.spec.links import PROXY_STARTED_EVENT
-from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, format_value
-from scenarios.spec.view_matching import parse_show
-from scenarios.watch.curves import update_curves
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER, format_value, kind_of, parse_source, record_field
+from scenarios.spec.view_matching import meets_conditions, parse_show
 from scenarios.watch.messages import (
     Clock,
     CommandResponse,
@@ -34,6 +34,7 @@ from scenarios.watch.run_view import (
     FAULTS_MAX,
     ROWS_MAX,
     SPANS_MAX,
+    TIMELINE_SLOT_NS,
     TRACE_EVENTS_MAX,
     Cell,
     CommandResult,
@@ -41,6 +42,7 @@ from scenarios.watch.run_view import (
     ObservedProcess,
     PendingFault,
     RunView,
+    Sample,
     Span,
     TraceEvent,
 )
@@ -50,6 +52,7 @@ from scenarios.watch.window import update_window_times
 _STATE_BY_SUPERVISOR_EVENT = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
 _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "ended" line for these
 _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})  # present in every trace record
+SAMPLES_MAX = 2_000  # per curve
 
 
 class _FaultId(NamedTuple):
@@ -262,3 +265,45 @@ def _format_fields(record: Record) -> str:
         for name, value in record.items()
         if name not in _ENVELOPE_FIELDS and not isinstance(value, dict)
     )
+
+
+def update_curves(run: RunView, batch: RecordLines) -> RunView:
+    """Return `run` with `batch` added to its curves. The incident's spec selects the records for each curve."""
+    if not run.view_spec.curve:
+        return run
+    curves = list(run.curves)
+    for i, curve in enumerate(run.view_spec.curve):
+        source = parse_source(curve.of)
+        if source.matches_file(batch.file):
+            records = [
+                record
+                for record in batch.lines
+                if kind_of(batch.file, record) == source.kind and meets_conditions(curve, record)
+            ]
+            if curve.show == "count":
+                curves[i] = _add_counts(curves[i], records)
+            else:
+                curves[i] = _add_field_values(curves[i], records, curve.show)
+    return replace(run, curves=tuple(curves))
+
+
+def _add_field_values(samples: tuple[Sample, ...], records: list[Record], field_name: str) -> tuple[Sample, ...]:
+    """Add a sample for each record in which `field_name` is a number. Keep the newest `SAMPLES_MAX` samples."""
+    added = [
+        Sample(value, record_time_ns(record))
+        for record in records
+        if isinstance(value := record_field(record, field_name), int | float)
+    ]
+    return tuple(sorted((*samples, *added), key=lambda sample: sample.at_ns)[-SAMPLES_MAX:])
+
+
+def _add_counts(samples: tuple[Sample, ...], records: list[Record]) -> tuple[Sample, ...]:
+    """Add records to a curve whose samples count the records in each interval of `TIMELINE_SLOT_NS`."""
+    counts = Counter({sample.at_ns: int(sample.value) for sample in samples})
+    counts.update(record_time_ns(record) // TIMELINE_SLOT_NS * TIMELINE_SLOT_NS for record in records)
+    slots = sorted(counts)
+    dropped = slots[:-SAMPLES_MAX]
+    kept = slots[len(dropped) :]
+    if dropped:  # merge them into the oldest kept sample, so that the total stays correct
+        counts[kept[0]] += sum(counts[slot] for slot in dropped)
+    return tuple(Sample(counts[slot], slot) for slot in kept)

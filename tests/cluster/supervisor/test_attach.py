@@ -15,10 +15,9 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL
-from cluster.supervisor.attach import ATTACHED_CLIENTS_MAX, AttachedClient, LabAttachServer
+from cluster.supervisor.attach import ATTACHED_CLIENTS_MAX, AttachedClient, LabAttachServer, PendingEvents
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.pending_events import PendingEvents
 from cluster.telemetry.control import (
     ControlMessage,
     EventBatch,

@@ -11,8 +11,7 @@ from cluster.core.raft.membership import Membership, encode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
-from cluster.supervisor.data_dir import apply_stored_membership
-from cluster.supervisor.initial_voters import infer_initial_voters
+from cluster.supervisor.data_dir import apply_stored_membership, infer_initial_voters
 from cluster.telemetry.specs import LabSpec
 from tests.released.samples import unpacked
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.workload.acknowledged_writes import AcknowledgedWrites
+from cluster.workload.client import AcknowledgedWrites
 
 
 def _promised(**slots: int) -> AcknowledgedWrites:

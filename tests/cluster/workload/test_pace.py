@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import pytest
 
-from cluster.workload.pace import CATCH_UP_OPERATIONS, Pacer
+from cluster.workload.client import CATCH_UP_OPERATIONS, Pacer
 
 
 def _waits(pace: Pacer, *times_s: float) -> list[float | None]:

@@ -12,7 +12,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import load_incident
 from scenarios.record_writer import LineFile, on_lost_record
 from scenarios.records.outcome import Outcome
-from scenarios.run.records_dir import compute_and_store_verdict
+from scenarios.run.runner import compute_and_store_verdict
 from scenarios.verdict.expectations import compare_pair
 from scenarios.verdict.run_summary import format_pair, format_run
 from scenarios.verdict.verdicts import (

@@ -14,7 +14,7 @@ from tests.tui.running_app import dashboard, painted, toasts
 from tests.tui.sample_raft_gossip import ZERO, healthy, lab, up
 from tui.app import FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
-from tui.shell.quit_dialog import QuitScreen
+from tui.shell.quitting import QuitScreen
 from tui.shell.screen import ModeScreen
 from tui.state import UiState
 

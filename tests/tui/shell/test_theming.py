@@ -12,7 +12,7 @@ from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import load_config
-from tui.shell.theme_picker import ThemesScreen
+from tui.shell.theming import ThemesScreen
 from tui.state import UiState
 
 

@@ -6,12 +6,14 @@
 from __future__ import annotations
 
 import gc
+import os
 import shutil
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
-from typing import Any
+from io import StringIO
+from typing import Any, TypeVar
 
 import click
 import msgspec
@@ -27,11 +29,12 @@ from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.check.workloads.result import Verdict
 from cluster.core.errors import UsageError
+from cluster.runtime.platform.system import usable_core_count
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.session.history_input import source_name
+from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.check_progress import ProgressPrinter
-from tui.cli.debug.check_workers import check_in_workers
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 
 EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
@@ -102,6 +105,10 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
   3  unknown or vacuous
   4  out of memory or internal error
 """
+_WORKERS_MAX = 8
+_WORKER_FILE_BYTES_MAX = 16 * MIB
+
+Result = TypeVar("Result")
 
 
 @click.command("check", epilog=EPILOG)
@@ -268,3 +275,47 @@ class _CommandLineObserver(ProgressPrinter):
 
 def _print_lines(lines: list[str]) -> None:
     print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
+
+
+@contextmanager
+def check_in_workers(check: Callable[[str], Result], paths: Sequence[str]) -> Iterator[Callable[[str], Result]]:
+    """Start to run `check` on `paths`, and provide a replacement for `check` that uses the workers' results.
+
+    The replacement waits for the result of one path, and prints what `check` printed in the worker.
+
+    Only small regular files go to the workers. The calling process checks the others when their turn comes, so that it
+    can show their progress and only one large history is in memory at a time.
+    """
+    small_files = [path for path in dict.fromkeys(paths) if _is_small_file(path)]
+    jobs = min(usable_core_count(), len(small_files), _WORKERS_MAX)
+    if jobs < 2:
+        yield check
+        return
+    from cluster.runtime.process_pool import process_pool  # slow to import
+
+    with ExitStack() as stack:
+        try:
+            pool = stack.enter_context(process_pool(jobs, "fork"))
+        except (OSError, NotImplementedError):  # some containers lack the semaphores that a pool needs
+            futures = {}
+        else:
+            futures = {path: pool.submit(_capture_output, check, path) for path in small_files}
+
+        def result_of(path: str) -> Result:
+            if path not in futures:
+                return check(path)
+            result, output, errors = futures[path].result()
+            print(errors, end="", file=sys.stderr, flush=True)
+            print(output, end="", flush=True)
+            return result
+
+        yield result_of
+
+
+def _is_small_file(path: str) -> bool:
+    return path != "-" and os.path.isfile(path) and os.path.getsize(path) <= _WORKER_FILE_BYTES_MAX
+
+
+def _capture_output(check: Callable[[str], Result], path: str) -> tuple[Result, str, str]:
+    with redirect_stdout(StringIO()) as output, redirect_stderr(StringIO()) as errors:
+        return check(path), output.getvalue(), errors.getvalue()

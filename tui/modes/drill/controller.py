@@ -22,18 +22,19 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.queries import split_command
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
-from tui.modes.drill.copy_text import selected_text
 from tui.modes.drill.dialog_controls import DialogControls
 from tui.modes.drill.log_controls import LogControls
-from tui.modes.drill.panes import alerts, changes, metrics, mitigations, processes, root_cause, score, timeline
+from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
 from tui.modes.drill.panes.rendering import is_log_filtered, selected_item_index
 from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
 from tui.modes.drill.view import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.prompts import CommandLine
 from tui.state import UiState, hints
+from tui.widgets.drawing.spans import text_of
 
 # A *query* is a command that only displays something. These map each query to the pane that it focuses, or to the
 # action that it triggers.
@@ -275,3 +276,11 @@ class DrillController(Controller):
             self._dashboard.show_toast(f"wrote {self._drill.write_post_mortem()}")
         except OSError as error:
             self._dashboard.show_toast(f"cannot write {error.filename}: {error.strerror}", bad=True)
+
+
+def selected_text(view: DrillView, ui: UiState) -> str:
+    """Return the selected log line, or the root cause in the debrief."""
+    if view.debrief is not None:
+        return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
+    entry = log.selected_entry(view, ui)
+    return f"{entry.reference} {entry.line.level} {entry.line.message}" if entry is not None else ""

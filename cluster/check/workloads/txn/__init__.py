@@ -2,7 +2,7 @@
 
 `transactions` parses the history. `list_append` and `rw_register` infer dependencies and add them to a `graph`, in
 which `cycles` finds anomalies. If the order of some writes is unknown, `schedule` searches for an execution that proves
-the history valid. If there is none, `shrinking` finds a witness. `checker` combines these steps.
+the history valid. `checker` combines these steps, and shrinks the history to a witness if there is no such execution.
 
 Transaction B depends on A if B overwrote A's write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`).
 An rw dependency is also called an *anti-dependency*. A *version* is the value of a key after one committed write.

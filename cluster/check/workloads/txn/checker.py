@@ -20,7 +20,8 @@ Elle's `cyclic-versions` is a `G0` cycle here.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from typing import Any
 
 import msgspec
 
@@ -37,9 +38,9 @@ from cluster.check.workloads.txn.rw_register import (
     replace_default_values,
 )
 from cluster.check.workloads.txn.schedule import SearchOutcome, search_for_schedule
-from cluster.check.workloads.txn.shrinking import shrink_history
-from cluster.check.workloads.txn.transactions import parse_transactions
+from cluster.check.workloads.txn.transactions import Transaction, parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
+from cluster.check.workloads.values import identify
 
 # These are wrong data under any model, including those for which Elle prohibits nothing.
 _ALWAYS_PROHIBITED = ("never-written", "duplicate")
@@ -49,6 +50,9 @@ _REPORT_ORDER = (
     *("incompatible-order", "reordered-appends", "internal", "future-read", "G0", "G1a", "G1b", "G1c"),
     *("lost-update", "non-repeatable-read", "G-single", "G-nonadjacent", "G2"),
 )
+_TRIALS_MAX = 200
+
+_Write = tuple[Hashable, Hashable]  # a key and a value
 
 
 def check_list_append(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
@@ -211,3 +215,47 @@ class _Checker:
 def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
     names = set(_ALWAYS_PROHIBITED).union(*(model.prohibited for model in models))
     return [anomaly for anomaly in anomalies if _base_name(anomaly) in names]
+
+
+def shrink_history(
+    transactions: Sequence[Transaction], has_no_order: Callable[[list[Operation]], bool], *, has_lists: bool
+) -> tuple[Operation, ...]:
+    """Remove ever smaller runs of transactions while `has_no_order` holds, and return the operations that remain.
+
+    A transaction is removed together with every read of its writes. This cannot make a valid history invalid, so if the
+    rest has no valid order, it proves that the whole history has none.
+    """
+    kept = [transaction for transaction in transactions if transaction.is_committed]
+    writes = _collect_writes(transactions)
+    trials_left = _TRIALS_MAX
+    size = len(kept)
+    while size > 1:
+        size = (size + 1) // 2
+        for start in reversed(range(0, len(kept), size)):
+            candidate = kept[:start] + kept[start + size :]
+            trials_left -= 1
+            if trials_left >= 0 and has_no_order(_erase(candidate, writes - _collect_writes(candidate), has_lists)):
+                kept = candidate
+    return tuple(transaction.operation for transaction in kept)
+
+
+def _collect_writes(transactions: Sequence[Transaction]) -> set[_Write]:
+    return {(key, value) for each in transactions for key, values in each.writes.items() for value in values}
+
+
+def _erase(transactions: list[Transaction], writes: set[_Write], has_lists: bool) -> list[Operation]:
+    """Return the operations of `transactions`, without their reads of `writes`."""
+    operations = []
+    for transaction in transactions:
+        operation = transaction.operation
+        steps: list[Sequence[Any]] = []
+        for step in transaction.steps:
+            name, key, value = step
+            if name != "r" or value is None or operation.outcome != "ok":
+                steps.append(step)
+            elif has_lists:
+                steps.append((name, key, [each for each in value if (identify(key), identify(each)) not in writes]))
+            elif (identify(key), identify(value)) not in writes:
+                steps.append(step)
+        operations.append(msgspec.structs.replace(operation, value=steps, result=steps))
+    return operations

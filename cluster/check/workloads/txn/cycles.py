@@ -2,8 +2,8 @@
 
 For example, if two transactions each read the other's write, neither can have run first.
 
-A cycle's *class* depends on its edges. For example, a G-single cycle has exactly one read-write edge, and a
-G-nonadjacent cycle has several, none of them consecutive. `cycle_classes` ranks the classes by severity.
+A cycle's *class*, such as G-single, depends on its edges. `PROCESS` and `REALTIME` edges order transactions in time,
+and may occur in any class.
 
 Each class has an automaton that restricts the sequence of edges. The search explores the
 *product* of the graph and an automaton, which consists of (graph node, automaton state) *pairs*. A graph node is a
@@ -21,21 +21,15 @@ from itertools import pairwise
 
 from cluster.check.workloads.result import Anomaly, Dependency
 from cluster.check.workloads.txn.components import Successors, find_cyclic_components
-from cluster.check.workloads.txn.cycle_classes import (
-    ANY_CYCLE,
-    G0,
-    G1C,
-    G_NONADJACENT,
-    G_SINGLE,
-    Automaton,
-    CycleEdge,
-    classify_cycle,
-    count_anti_dependencies,
-)
 from cluster.check.workloads.txn.graph import (
+    ANTI_DEPENDENCIES,
     KIND_NAMES,
     KINDS_BY_ORDER,
     PROCESS,
+    REALTIME,
+    WR,
+    WW,
+    Edge,
     Graph,
 )
 from cluster.check.workloads.values import value_of
@@ -47,6 +41,24 @@ _VISITS_RESERVE = 1_000_000
 _STARTS_PER_PASS = 8_192  # limits the memory of `_find_single_start` to 1 KiB per pair
 
 Pair = int  # a graph node and an automaton state, encoded as `2 * node + state`
+CycleEdge = tuple[int, Edge, int]  # (source transaction, edge that leaves it, next transaction on the cycle)
+
+# An automaton reads the edges of a cycle. For each state, it maps the allowed edge kinds to the next state.
+Automaton = tuple[dict[int, int], ...]
+_START = 0
+_AFTER_RW = 1
+_G0_KINDS = (WW, PROCESS, REALTIME)
+_NON_RW_KINDS = (*_G0_KINDS, WR)
+_NON_RW_TO_START = dict.fromkeys(_NON_RW_KINDS, _START)
+_RW_TO_AFTER_RW = dict.fromkeys(ANTI_DEPENDENCIES, _AFTER_RW)
+
+# These accept a cycle that leads from `_START` back to `_START`. Each accepts its class and all more severe ones.
+G0: Automaton = (dict.fromkeys(_G0_KINDS, _START),)
+G1C: Automaton = (_NON_RW_TO_START,)
+G_NONADJACENT: Automaton = (_NON_RW_TO_START | _RW_TO_AFTER_RW, _NON_RW_TO_START)
+ANY_CYCLE: Automaton = (_NON_RW_TO_START | dict.fromkeys(ANTI_DEPENDENCIES, _START),)
+# This accepts a cycle that leads from `_START` to `_AFTER_RW`. Such a cycle has exactly one rw edge.
+G_SINGLE: Automaton = (_NON_RW_TO_START | _RW_TO_AFTER_RW, dict.fromkeys(_NON_RW_KINDS, _AFTER_RW))
 
 
 def find_cycles(graph: Graph, time_order: str) -> list[Anomaly]:
@@ -257,3 +269,24 @@ def _build_dependency(graph: Graph, cycle_edge: CycleEdge) -> Dependency:
         label.basis,
         None if label.evidence is None else label.evidence.operation,
     )
+
+
+def count_anti_dependencies(cycle: list[CycleEdge]) -> int:
+    return sum(edge[1] in ANTI_DEPENDENCIES for _, edge, _ in cycle)
+
+
+def classify_cycle(cycle: list[CycleEdge]) -> str:
+    """Return the name of the class, with a suffix if the cycle depends on time, such as "G1c-realtime"."""
+    kinds = [edge[1] for _, edge, _ in cycle]
+    anti_dependencies = count_anti_dependencies(cycle)
+    if not anti_dependencies:
+        name = "G1c" if WR in kinds else "G0"
+    elif anti_dependencies == 1:
+        name = "G-single"
+    elif any(one in ANTI_DEPENDENCIES and other in ANTI_DEPENDENCIES for one, other in pairwise([*kinds, kinds[0]])):
+        name = "G2"
+    else:
+        name = "G-nonadjacent"
+    if PROCESS in kinds:
+        return f"{name}-process"
+    return name if all(kind in KINDS_BY_ORDER[""] for kind in kinds) else f"{name}-realtime"

@@ -22,15 +22,11 @@ from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.report.debrief.change_notes import look_up_rating, was_clean_with
 from scenarios.drill.report.debrief.releases import ReleaseRole, list_release_events
 from scenarios.drill.report.postmortem.facts import IncidentFacts
-from scenarios.drill.report.postmortem.final_settings import (
-    list_final_settings,
-    list_responder_changes,
-    unmitigated_assignment,
-)
 from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.score import Assessment
+from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.drill import ActionItem as Recommendation
 
 _ASSIGNMENT = re.compile(r"\b\w+=[\w+.-]*\w")
@@ -244,3 +240,32 @@ def _item_for_lab_fault(facts: IncidentFacts) -> PostmortemItem:
 
 def _join_changes(changes: Iterable[SettingChange]) -> str:
     return ", ".join(changes)
+
+
+def list_responder_changes(facts: IncidentFacts) -> list[SettingChange]:
+    """Return the responder's last change of each setting, omitting changes back to the original value."""
+    if facts.is_lab:  # its settings stand for one-off operations
+        return []
+    last = {
+        setting_name(record.action.argument): record.action.argument
+        for record in facts.log.actions
+        if record.action.verb == Verb.MITIGATE
+    }
+    return [setting for name, setting in last.items() if setting != unmitigated_assignment(facts, name)]
+
+
+def unmitigated_assignment(facts: IncidentFacts, name: str) -> SettingChange:
+    """Return the setting `name` as `NAME=VALUE`, with the value that it would have if the responder changed nothing.
+
+    Return "" if there is no such setting.
+    """
+    released = (decoy.change for decoy in facts.log.plan.decoys if decoy.change.startswith(f"{name}="))
+    broken = (f"{name}={setting.broken}" for setting in facts.spec.settings if setting.name == name)
+    return next(released, "") or next(broken, "")
+
+
+def list_final_settings(facts: IncidentFacts, responder_changes: Iterable[SettingChange]) -> set[SettingChange]:
+    """Return the value of every setting at the end of the drill, each as `NAME=VALUE`."""
+    final = {setting.name: unmitigated_assignment(facts, setting.name) for setting in facts.spec.settings}
+    final |= {setting_name(setting): setting for setting in responder_changes}
+    return set(final.values())

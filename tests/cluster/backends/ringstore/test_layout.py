@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.backends.ringstore.layout import build_layout
+from cluster.backends.ringstore.embedded import build_layout
 from cluster.core.ringstore.placement import Placement
 
 NINE = tuple(f"n{i}" for i in range(1, 10))

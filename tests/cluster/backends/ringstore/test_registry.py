@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from cluster.backends.ringstore import registry
+from cluster.backends.ringstore import process
 from cluster.backends.ringstore.protocol import SeedRegistry
 from tests.cluster.backends.etcd.fake_store import FakeStore
 
@@ -30,7 +30,7 @@ def store(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Fa
     async def opened(*_args, **_named) -> FakeStore:
         return store
 
-    monkeypatch.setattr(registry, "open_urls", opened)
+    monkeypatch.setattr(process, "open_urls", opened)
     return store
 
 
@@ -39,7 +39,7 @@ async def follower(node: str, life: int = 1):
     """Follow the registry as one node, and collect the reported seeds in order."""
     told: asyncio.Queue[str] = asyncio.Queue()
     task = asyncio.create_task(
-        registry.follow_seed_registry(
+        process.follow_seed_registry(
             SeedRegistry(("url",), "store:", ENTRY_MS), node, life, random.Random(1), told.put_nowait
         )
     )

@@ -18,7 +18,7 @@ from tests.cluster.check.objects import text
 from tests.cluster.check.test_history_checker import hard
 from tests.tui.cli.debug.test_check import BAD, GOOD
 from tui.cli import run
-from tui.cli.debug import check_workers
+from tui.cli.debug import check
 
 pytestmark = pytest.mark.processes
 
@@ -32,7 +32,7 @@ def paths(tmp_path):
 
 
 def check_with_cores(monkeypatch, capsys, cores, arguments):
-    monkeypatch.setattr(check_workers, "usable_core_count", lambda: cores)
+    monkeypatch.setattr(check, "usable_core_count", lambda: cores)
     code = run(["check", *arguments])
     out, err = capsys.readouterr()
     return code, re.sub(r'\d+ ms|"ms":[\d.]+', "", out), err
@@ -40,7 +40,7 @@ def check_with_cores(monkeypatch, capsys, cores, arguments):
 
 @pytest.mark.parametrize("options", [[], ["--json"]])
 def test_workers_give_the_same_output(monkeypatch, capsys, paths, options):
-    monkeypatch.setattr(check_workers, "_FILE_BYTES_MAX", 10_000)
+    monkeypatch.setattr(check, "_WORKER_FILE_BYTES_MAX", 10_000)
     expected = check_with_cores(monkeypatch, capsys, 1, paths + options)
     # Two errors, and a warning for each of the four histories that end with an unfinished operation.
     assert (expected[0], len(expected[2].splitlines())) == (1, 6)
@@ -60,12 +60,12 @@ def process_id(_path):
 
 
 def test_only_several_small_files_go_to_workers(monkeypatch, paths):
-    monkeypatch.setattr(check_workers, "usable_core_count", lambda: 2)
-    monkeypatch.setattr(check_workers, "_FILE_BYTES_MAX", 10_000)
-    with check_workers.check_in_workers(process_id, [*paths, "-"]) as result_of:
+    monkeypatch.setattr(check, "usable_core_count", lambda: 2)
+    monkeypatch.setattr(check, "_WORKER_FILE_BYTES_MAX", 10_000)
+    with check.check_in_workers(process_id, [*paths, "-"]) as result_of:
         here = {os.path.basename(path) for path in [*paths, "-"] if result_of(path) == os.getpid()}
     assert here == {"large", "missing", "-"}
-    with check_workers.check_in_workers(process_id, [paths[0], "-"]) as result_of:
+    with check.check_in_workers(process_id, [paths[0], "-"]) as result_of:
         assert result_of(paths[0]) == os.getpid()
 
 

@@ -114,7 +114,7 @@ def test_chart_adapts_to_the_available_space(width: int, height: int) -> None:
 
 
 def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("scenarios.watch.curves.SAMPLES_MAX", 3)
+    monkeypatch.setattr("scenarios.watch.reducer.SAMPLES_MAX", 3)
     counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
     opened = replace(RISES.description, view_spec=View(curve=(counted,)), initial_row_ids=())  # type: ignore[arg-type]
     lines = [{"mono_ns": (1 + number) * SECOND, "kind": "served"} for number in range(10)]
