@@ -19,8 +19,9 @@ _LAYOUTS = ((" ", "  ", 88), (" ", " ", 44), ("", " ", 24))
 def _lay_out_tabs(ui: UiState, width: int) -> list[tuple[str, list[Span]]]:
     """Return the key and the spans of each tab. If the tabs do not all fit, return only the current one."""
     help_key: tuple[str, list[Span]] = ("question_mark", [(" ", ""), ("?", "key"), (" ", "")])
+    tabs: list[tuple[str, list[Span]]] = []
     for inside, between, title_width_min in _LAYOUTS:
-        tabs: list[tuple[str, list[Span]]] = []
+        tabs = []
         for key, label, screens in ui.tabs:
             gap: Span = (between if tabs else "", "")
             if ui.screen in screens:
