@@ -173,7 +173,7 @@ class BuiltinLabTimeline(PollingTimeline):
 def _create_run(view: ClusterView) -> RecordedRun:
     """Create an empty run whose clock starts with the lab's, so that its times match those of the event log."""
     assert view.lab is not None, "the timeline opens only after the lab has started"
-    return RecordedRun(replace(view.lab, nodes=tuple(view.nodes)), over=False)
+    return RecordedRun(replace(view.lab, nodes=(*view.nodes, *view.forgotten)), over=False)
 
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
