@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
+from cluster.text.schema import Aliases, join_key
 from scenarios.spec.fault_types import FAULT_NAMES
 
 _SOURCE_KEY: Final = {"source": "of"}
@@ -78,12 +79,6 @@ _INTERNAL_VALUES: Final[dict[str, dict[str, str]]] = {
 _ARRAY_INDEX: Final = re.compile(r"\[\d+\]")
 
 
-def join_key(table_path: str, key: str) -> str:
-    """Return the path of `key` in the table at `table_path`. The top-level table has the path ""."""
-    key = key if key.isprintable() else repr(key)
-    return f"{table_path}.{key}" if table_path else key
-
-
 def _internal_keys_of(table_path: str) -> dict[str, str]:
     return _INTERNAL_KEYS.get(re.sub(r"\Abackend\.[^.]+", "backend.*", _ARRAY_INDEX.sub("", table_path)), {})
 
@@ -110,6 +105,9 @@ def documented_value(value: str) -> str:
     """
     prefix, separator, word = value.rpartition(":")
     return prefix + separator + _DOCUMENTED_VALUES.get(word, word)
+
+
+ALIASES: Final = Aliases(documented_key, internal_key, documented_value, internal_value)
 
 
 def convert_to_internal_names(document: dict[str, Any]) -> dict[str, str]:

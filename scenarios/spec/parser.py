@@ -18,13 +18,13 @@ from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_limits import SPEC_NUMBER_MAX
 from cluster.text.plaintext import look_alike_hint
-from scenarios.spec.aliases import convert_to_internal_names, path_as_written
+from cluster.text.schema import SchemaCheck
+from scenarios.spec.aliases import ALIASES, convert_to_internal_names, path_as_written
 from scenarios.spec.consistency import numbered_process_names, spec_errors
 from scenarios.spec.faults import expand_in_turn_faults
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.positions import line_by_key, nearest_line
 from scenarios.spec.processes import expand_process_counts
-from scenarios.spec.schema import SchemaCheck
 
 ERRORS_SHOWN_MAX = 100
 _TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")  # a key path inside the text of an error message
@@ -111,14 +111,14 @@ def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[I
 
     `errors` holds the errors found so far. Return the repaired spec and all errors, including those in `errors`.
     """
-    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
+    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX, ALIASES)
     spec = _with_implied_allowed_values(msgspec.convert(schema.repaired, IncidentSpec))
     reported = {error.partition(": ")[0] for error in errors}
     for error in islice(spec_errors(spec), ERRORS_SHOWN_MAX):
         path = error.partition(": ")[0]
         if path not in reported and not schema.is_side_effect(path):
             errors.append(error)
-    return spec, [*schema.errors, *errors]
+    return spec, [*(f"{path}: {message}" for path, message in schema.errors), *errors]
 
 
 def _with_implied_allowed_values(spec: IncidentSpec) -> IncidentSpec:

@@ -11,11 +11,12 @@ import pytest
 import cluster
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.maelstrom.workloads import WORKLOADS
-from cluster.external.server_file.config import SERVER_KEYS, parse_server_file
+from cluster.external.server_file.config import parse_server_file
 from cluster.external.server_file.errors import ServerFileError
 from cluster.external.server_file.loading import load_server_file, require_programs
 from cluster.external.server_file.model import Allocation, Probe, ServerFile
 from cluster.external.server_file.placeholders import expand_servers
+from cluster.external.server_file.tables import ServerTable
 
 EXAMPLES = Path(cluster.__file__).parent / "examples"
 DB = '[server.db]\ncommand = ["db"]\nports = ["client", "peer"]\nproxied = ["peer"]\n'
@@ -140,7 +141,7 @@ def test_inheritance_merges_tables_and_accumulates_arguments():
         ('extra_args = ["${HOME}"]', "command", "{{HOME}}"),
         ('count = 2\nextra_args = ["{db.client}"]', "command", "{db1.client}"),
         ('extra_args = "-v"', "extra_args", ""),
-        ("extra_args = [true]", "extra_args", ""),
+        ("extra_args = [true]", "extra_args[0]", ""),
         ('extra_args = ["\\u0000"]', "extra_args", ""),
         ("count = 0", "count", ""),
         ("count = true", "count", ""),
@@ -171,7 +172,7 @@ def test_inheritance_merges_tables_and_accumulates_arguments():
         ("client = []", "client", ""),
         ('target = "leader"', "target", "role"),
         ('target = "laeder"', "target", "'leader'"),
-        ('"a\\n\\u001b" = 1', "a\n\x1b", ""),
+        ('"a\\n\\u001b" = 1', repr("a\n\x1b"), ""),
     ],
 )
 def test_invalid_key_is_named_in_a_one_line_error(line, key, hint):
@@ -226,4 +227,4 @@ def test_missing_program_is_reported_with_its_install_hint():
 
 def test_manual_describes_every_key():
     manual = (EXAMPLES.parent.parent / "docs" / "servers.md").read_text()
-    assert [key for key in SERVER_KEYS if not re.search(rf"^\| `{key}\b", manual, re.MULTILINE)] == []
+    assert [key for key in ServerTable.__struct_fields__ if not re.search(rf"^\| `{key}\b", manual, re.MULTILINE)] == []

@@ -1,7 +1,7 @@
-"""Checks a parsed spec against its struct types, and reports every unknown key, missing key and wrong type.
+"""Checks a parsed TOML document against struct types, and reports every unknown key, missing key and wrong type.
 
 msgspec could do this check, but it stops at the first error. This module finds all errors, and also repairs a copy of
-the document. For example, if a spec has `cuont = 3`, the check reports the unknown key, and the copy has `count = 3`. A
+the document. For example, if a file has `cuont = 3`, the check reports the unknown key, and the copy has `count = 3`. A
 value whose meaning cannot be guessed is replaced by its default or by a placeholder.
 
 The caller can then run its other validation on the repaired copy, so that the user sees all errors at once.
@@ -11,13 +11,11 @@ from __future__ import annotations
 
 import difflib
 import json
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec import inspect as types
-
-from scenarios.spec.aliases import documented_key, documented_value, internal_key, internal_value, join_key
 
 _INVALID: Any = object()  # the result of checking a value that cannot be repaired
 _VALUE_CHARS_MAX = 40
@@ -30,16 +28,37 @@ _SCALARS: dict[type[types.Type], tuple[tuple[type, ...], str, object]] = {
 }
 
 
+class Aliases(NamedTuple):
+    """Translates between the documented names of keys and values, and the internal names that the structs use.
+
+    The first of two arguments is the path of the key's table, or of the value's key. By default, the names are equal.
+    """
+
+    documented_key: Callable[[str, str], str] = lambda _path, key: key
+    internal_key: Callable[[str, str], str] = lambda _path, key: key
+    documented_value: Callable[[str], str] = lambda value: value
+    internal_value: Callable[[str, str], str] = lambda _path, value: value
+
+
+def join_key(table_path: str, key: str) -> str:
+    """Return the path of `key` in the table at `table_path`. The top-level table has the path ""."""
+    key = key if key.isprintable() else repr(key)
+    return f"{table_path}.{key}" if table_path else key
+
+
 class SchemaCheck:
     """The result of checking `document` against `struct`.
 
     Attributes:
-        errors: One message for each error, starting with the path of its key.
+        errors: The path of the key and the message, for each error.
         repaired: A document that converts to `struct`.
     """
 
-    def __init__(self, document: dict[str, Any], struct: type[msgspec.Struct], errors_max: int) -> None:
-        self.errors: list[str] = []
+    def __init__(
+        self, document: dict[str, Any], struct: type[msgspec.Struct], errors_max: int, aliases: Aliases | None = None
+    ) -> None:
+        self.errors: list[tuple[str, str]] = []
+        self._aliases = aliases or Aliases()
         self._errors_max = errors_max
         self._replaced: set[str] = set()
         self._uninterpretable: set[str] = set()
@@ -53,7 +72,7 @@ class SchemaCheck:
 
     def _add_error(self, path: str, message: str) -> None:
         if len(self.errors) < self._errors_max:
-            self.errors.append(f"{path}: {message}")
+            self.errors.append((path, message))
             self._replaced.add(path)
 
     def _check_and_repair(self, value: Any, schema_type: types.Type, path: str) -> Any:
@@ -85,13 +104,13 @@ class SchemaCheck:
 
     def _report_wrong_type(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
-        message = f"expected {_describe_type(schema_type)}, not {_format_value(value)}"
+        message = f"expected {_describe_type(schema_type, self._aliases)}, not {_format_value(value)}"
         if isinstance(schema_type, types.LiteralType):
-            guess = _closest_match(str(value), (documented_value(str(option)) for option in schema_type.values))
+            options = (self._aliases.documented_value(str(option)) for option in schema_type.values)
+            guess = _closest_match(str(value), options)
             self._add_error(path, message + _format_suggestion(guess))
-            return (
-                internal_value(path, guess) if guess and internal_value(path, guess) in schema_type.values else _INVALID
-            )
+            internal = self._aliases.internal_value(path, guess)
+            return internal if guess and internal in schema_type.values else _INVALID
         if isinstance(schema_type, types.StrType) and isinstance(value, int | float):
             self._add_error(path, f"{message}; put it in quotes")
             return json.dumps(value)
@@ -109,7 +128,8 @@ class SchemaCheck:
                 repaired[name] = self._check_and_repair(value, fields[name].type, join_key(path, name))
         for name, field in fields.items():
             if field.required and name not in repaired:
-                self._add_error(join_key(path, name), f"missing required key; expected {_describe_type(field.type)}")
+                expected = _describe_type(field.type, self._aliases)
+                self._add_error(join_key(path, name), f"missing required key; expected {expected}")
             if repaired.get(name, _INVALID) is not _INVALID:
                 continue
             repaired.pop(name, None)
@@ -125,15 +145,13 @@ class SchemaCheck:
         """Report an unknown key. Return the valid key that was probably meant, or None if there is no good guess."""
         if len(self.errors) >= self._errors_max:
             return None
-        if internal_key(path, key) in fields:
-            self._add_error(
-                join_key(path, key), f"`{key}` and `{internal_key(path, key)}` are the same key; remove one"
-            )
+        if (internal := self._aliases.internal_key(path, key)) in fields:
+            self._add_error(join_key(path, key), f"`{key}` and `{internal}` are the same key; remove one")
             return None
-        valid = [documented_key(path, name) for name in fields]
+        valid = [self._aliases.documented_key(path, name) for name in fields]
         guess = _closest_match(key, [*valid, *fields])
         self._add_error(join_key(path, key), f"unknown key{_format_suggestion(guess)}; valid keys: {', '.join(valid)}")
-        name = internal_key(path, guess) if guess else None
+        name = self._aliases.internal_key(path, guess) if guess else None
         # A guess is unusable if the table already has that key, or if the value has the wrong type for it.
         if name is None or name in table or not _has_expected_type(fields[name].type, table[key]):
             return None
@@ -172,11 +190,13 @@ def _has_expected_type(schema_type: types.Type, value: Any) -> bool:
             return type(value) in _SCALARS[type(schema_type)][0]
 
 
-def _describe_type(schema_type: types.Type) -> str:
+def _describe_type(schema_type: types.Type, aliases: Aliases) -> str:
     match schema_type:
         case types.UnionType():
             return " or ".join(
-                _describe_type(option) for option in schema_type.types if not isinstance(option, types.NoneType)
+                _describe_type(option, aliases)
+                for option in schema_type.types
+                if not isinstance(option, types.NoneType)
             )
         case types.StructType() | types.DictType():
             return "a table"
@@ -187,7 +207,7 @@ def _describe_type(schema_type: types.Type) -> str:
         case types.TupleType():
             return f"an array of {len(schema_type.item_types)} values"
         case types.LiteralType():
-            return f"one of {', '.join(sorted(documented_value(str(value)) for value in schema_type.values))}"
+            return f"one of {', '.join(sorted(aliases.documented_value(str(value)) for value in schema_type.values))}"
         case _:
             return _SCALARS[type(schema_type)][1]
 

@@ -1,0 +1,51 @@
+"""The keys of a server file and their types. docs/servers.md describes what they mean."""
+
+from __future__ import annotations
+
+import msgspec
+
+Word = str | int  # a value that is passed to a program, such as one command-line argument
+
+
+class _ProbeTable(msgspec.Struct, frozen=True):
+    tcp: str | None = None
+    send: str | None = None
+    http: str | None = None
+    post: str | None = None
+
+
+class ReadyTable(_ProbeTable, frozen=True):
+    expect: str = ""
+
+
+class RoleTable(_ProbeTable, frozen=True):
+    leader: str = ""
+    term: str = ""
+
+
+class EachTable(msgspec.Struct, frozen=True):
+    template: str
+    separator: str = ","
+
+
+class ServerTable(msgspec.Struct, frozen=True):
+    command: tuple[Word, ...] = ()
+    env: dict[str, Word] = {}
+    file: dict[str, str] = {}
+    install: str = ""
+    extends: str | None = None
+    extra_args: tuple[Word, ...] = ()
+    count: int = 1
+    depends_on: tuple[Word, ...] = ()
+    ports: tuple[Word, ...] = ()
+    proxied: tuple[Word, ...] = ()
+    each: dict[str, str | EachTable] = {}
+    ready: ReadyTable | None = None
+    role: RoleTable | None = None
+    client: str | tuple[Word, ...] = ""
+    target: str = "any"
+
+
+class FileTable(msgspec.Struct, frozen=True):
+    server: dict[str, ServerTable]
+    workload: str = "lin-kv"
