@@ -9,7 +9,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.raft.roles import RoleEvent
-from cluster.core.types import SECOND, Micros, NodeId, Role
+from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.telemetry.events import RoleReported, SupervisorTick
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, SchedulingDelay, UnexplainedElection
@@ -19,15 +19,15 @@ RECENT_US: Micros = 20 * SECOND
 DELAYS_MAX = 16
 # An election up to this many election timeouts after a fault is attributed to the fault.
 _AFTERMATH_TIMEOUTS = 6
-# A message needs both its sender and its receiver to run, so a fraction of the election timeout is already harmful.
-_NOTABLE_DELAY_FRACTION = 1 / 3
+# A commit needs several processes to run in turn, so delays much shorter than any timeout add up to one.
+_NOTABLE_DELAY_US: Micros = 50 * MS
+# One delay shorter than this also happens on an idle machine.
+_CONCLUSIVE_DELAY_US: Micros = 150 * MS
 
 
 def with_scheduling_delay(view: ClusterView, tick: SupervisorTick) -> ClusterView:
     """Record the tick's scheduling delay if it is long enough to disturb the nodes' timers."""
-    if view.lab is None or view.has_user_nodes or view.frozen:
-        return view
-    if tick.delay_us * view.plan.pace <= view.lab.election_min_us * _NOTABLE_DELAY_FRACTION:
+    if view.has_user_nodes or view.frozen or tick.delay_us * view.plan.pace <= _NOTABLE_DELAY_US:
         return view
     delays = (*view.scheduling_delays, SchedulingDelay(tick.at_us, tick.delay_us))
     return replace(view, scheduling_delays=delays[-DELAYS_MAX:])
@@ -36,10 +36,8 @@ def with_scheduling_delay(view: ClusterView, tick: SupervisorTick) -> ClusterVie
 def overload_delay_us(view: ClusterView) -> Micros:
     """Return the longest recent scheduling delay if the machine is overloaded, or else 0."""
     delays_us = [delay.delay_us for delay in view.scheduling_delays if view.now_us - delay.at_us < RECENT_US]
-    if view.lab is None or not delays_us:
-        return 0
-    # One short delay also happens on an idle machine.
-    return max(delays_us) if len(delays_us) > 1 or delays_us[0] >= view.lab.election_min_us else 0
+    longest_us = max(delays_us, default=0)
+    return longest_us if len(delays_us) > 1 or longest_us >= _CONCLUSIVE_DELAY_US else 0
 
 
 def disk_wait_us(view: ClusterView, node: NodeId) -> Micros:

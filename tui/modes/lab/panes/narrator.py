@@ -195,7 +195,8 @@ def narrate_overload(view: ClusterView) -> Sentence | None:
         return None
     if not (effect := _describe_overload_effect(view)):
         return None
-    profile = SLOWER_PROFILE.get(view.lab.profile)
+    # A slower profile prevents elections, but writes still wait for a CPU.
+    profile = SLOWER_PROFILE.get(view.lab.profile) if _has_lost_leader(view) else None
     remedy = f"--profile {profile}" if profile else "fewer nodes"
     return (
         f"This machine is overloaded: CPU waits of {duration(delay_us)} cause {effect}. "
@@ -204,8 +205,12 @@ def narrate_overload(view: ClusterView) -> Sentence | None:
     )
 
 
+def _has_lost_leader(view: ClusterView) -> bool:
+    return bool(overload.count_recent_elections(view) or (view.leader_terms and current_leader(view) is None))
+
+
 def _describe_overload_effect(view: ClusterView) -> str:
-    if overload.count_recent_elections(view) or (view.leader_terms and current_leader(view) is None):
+    if _has_lost_leader(view):
         return "elections"
     leader = current_leader(view)
     is_write_late = leader is not None and leader.disk_busy_us > DISK_STALLED_US

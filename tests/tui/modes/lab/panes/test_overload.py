@@ -52,19 +52,26 @@ def test_elections_that_the_user_caused_are_not_churn():
 
 
 @pytest.mark.parametrize(
-    ("symptom", "effect"),
+    ("symptom", "effect", "remedy"),
     [
-        (elections(1), "elections"),
-        ([e.SuspicionChanged("n1", NOW, "n2", True, 80, "akka", 450 * MS)], "false suspicions"),
+        (elections(1), "elections", "--profile lan"),
+        ([e.SuspicionChanged("n1", NOW, "n2", True, 80, "akka", 450 * MS)], "false suspicions", "fewer nodes"),
     ],
 )
-def test_overload_is_named_with_its_remedy_in_80_columns(symptom, effect):
+def test_overload_is_named_with_its_remedy_in_80_columns(symptom, effect, remedy):
     view = fold_all(views.healthy(), [*LATE_TICKS, *symptom])
     assert "".join(lines(narrator.rows(view, UiState(), 80, 2))) == (
         f" This machine is overloaded: CPU waits of 410 ms cause {effect}. "
-        "Stop other programs, or use --profile lan. Press - to slow the lab."
+        f"Stop other programs, or use {remedy}. Press - to slow the lab."
     )
     assert "overloaded" in why.explain_problems(view)[0][0][0]
+
+
+def test_overload_is_named_although_long_election_timeouts_hide_it():
+    view = views.healthy()
+    view = replace(view, lab=replace(view.lab, profile="lan", election_min_us=SECOND))
+    waiting = replace(view.nodes["n3"].state, disk_busy_us=400 * MS)
+    assert "CPU waits of 90 ms cause stalled writes" in sentence(LATE_TICKS[0], LATE_TICKS[0], waiting, view=view)
 
 
 def test_overload_needs_both_evidence_and_a_symptom():
