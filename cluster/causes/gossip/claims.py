@@ -180,13 +180,17 @@ class RumourRelayed(_Reception, frozen=True):
 
 
 class RumourCoverage(Claim, frozen=True, tag="rumour_spread"):
-    """Lists the nodes that a rumour has and has not reached. For the nodes in `unknown`, the trace is incomplete."""
+    """Lists the nodes that a rumour has and has not reached. For the nodes in `unknown`, the trace is incomplete.
+
+    The nodes in `uncounted` crashed before the rumour arrived, or started after it.
+    """
 
     origin: NodeId
     text: str
     reached: tuple[NodeId, ...]
     missing: tuple[NodeId, ...]
     unknown: tuple[NodeId, ...]
+    uncounted: tuple[NodeId, ...] = ()
 
 
 class RumourArrival(Claim, frozen=True):

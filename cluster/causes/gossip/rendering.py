@@ -147,8 +147,9 @@ def _render_rumour_coverage(claim: claims.RumourCoverage) -> str:
     total = len(claim.reached) + len(claim.missing) + len(claim.unknown)
     missing = f"; it has not reached {format_nodes(claim.missing)}" if claim.missing else ""
     unknown = f"; unknown for {format_nodes(claim.unknown)}" if claim.unknown else ""
+    uncounted = f"; not counting {format_nodes(claim.uncounted)} (down, or started later)" if claim.uncounted else ""
     reached = f"{len(claim.reached)} of {format_count(total, 'node')}"
-    return f"the rumor {claim.text!r} from {claim.origin} has reached {reached}{missing}{unknown}"
+    return f"the rumor {claim.text!r} from {claim.origin} has reached {reached}{missing}{unknown}{uncounted}"
 
 
 @render.register

@@ -92,13 +92,14 @@ def explain_rumour(
     rumour = _Rumour(trace, *(started or seen)[-1], step)
     if targets:
         return [claim for node in targets for claim in _explain_arrival(trace, rumour, node, step)]
-    nodes = [node for node in nodes if _counts_towards_spread(trace, rumour, node, step)]
+    uncounted = tuple([node for node in nodes if not _counts_towards_spread(trace, rumour, node, step)])
+    nodes = [node for node in nodes if node not in uncounted]
     reached = [node for node in nodes if node in rumour.infections]
     lacking = [node for node in nodes if node not in rumour.infections]
     unknown = [node for node in lacking if trace.find_gap(node, _earliest_relevant_step(rumour), step) is not None]
     missing = [node for node in lacking if node not in unknown]
     answer: list[Claim] = [
-        RumourCoverage(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
+        RumourCoverage(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown), uncounted)
     ]
     slowest, *others = [*missing, *sorted(reached, key=lambda node: -rumour.infections[node][0].step)]
     answer += _explain_arrival(trace, rumour, slowest, step)

@@ -208,8 +208,17 @@ def verify_rumour_relayed(claim, facts):
 @verifies(gossip_claims.RumourCoverage)
 def verify_rumour_spread(claim, facts):
     members = facts.truth.setup.members
-    require_equal(claim.origin, start_of_rumour(facts, claim.text).node, "the origin")
-    require_equal(sorted((*claim.reached, *claim.missing, *claim.unknown)), sorted(members), "the list of nodes")
+    start = start_of_rumour(facts, claim.text)
+    require_equal(claim.origin, start.node, "the origin")
+    listed = (*claim.reached, *claim.missing, *claim.unknown, *claim.uncounted)
+    require_equal(sorted(listed), sorted(members), "the list of nodes")
+    for node in members:
+        until = min((turn.step for turn in infections(facts, node, claim.text, claim.step)), default=claim.step)
+        changes = facts.truth.process_changes[node]
+        states = [state for step, state in changes if step <= start.step][-1:]
+        states += [state for step, state in changes if start.step < step <= until]
+        if node in claim.uncounted or not facts.has_gap(node):
+            require_equal(node in claim.uncounted, "down" in states, f"whether {node} was down first")
     reached = {node for node in members if infections(facts, node, claim.text, claim.step)}
     require(set(claim.reached) <= reached and reached.isdisjoint(claim.missing), f"the rumor has reached {reached}")
     require(all(map(facts.has_gap, claim.unknown)), "the trace of an unknown node is complete")

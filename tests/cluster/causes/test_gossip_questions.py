@@ -186,7 +186,7 @@ def test_rumor_that_is_still_spreading_lists_the_missing_nodes():
 def test_node_that_crashed_before_the_rumor_arrived_does_not_count():
     debugger = finished_debugger(replace(SETUP, nodes=5, schedule=("at 1 crash n5 for 1s", "at 1.5 rumour from n2")))
     during, after = (ask(f"to {time}", "why rumor", debugger=debugger) for time in ("1.9s", "3s"))
-    assert (during[0].reached, during[0].missing) == (("n1", "n2", "n3", "n4"), ())
+    assert (during[0].reached, during[0].uncounted) == (("n1", "n2", "n3", "n4"), ("n5",))
     assert [replace(after[0], step=0), *after[1:]] == [replace(during[0], step=0), *during[1:]]
     started, *causes = ask("why rumor at n5", debugger=debugger)
     assert (started.input, faults_in(causes)) == (claims.StartInput(), {1})
