@@ -63,6 +63,8 @@ def verify_gossip_lost(claim, facts):
     require(not any(map(is_raft, messages)), "a message is not gossip")
     routes = {frozenset((message.sender, message.receiver)) for message in messages}
     require_equal({frozenset((claim.node, peer)) for peer in claim.peers}, routes, "the routes")
+    is_outgoing = all(message.sender == claim.node for message in messages) and claim.losses.cause != "down"
+    require(is_outgoing or not claim.is_reply_path, "the network did not lose only the node's own messages")
 
 
 def check_heartbeat_advanced(claim, subject, turn):
@@ -378,4 +380,8 @@ def check_suspicion_answer(pattern, answer, step, facts):
     require(is_last or truth.setup.injected_bugs, "a later heartbeat arrived before the suspicion")
     named = {claim.fault for claim in answer if isinstance(claim, claims.FaultStarted)}
     active = {fault for _, fault, _ in truth.fault_starts if subject in truth.fault_targets(fault, started.step)}
-    require(active <= named, f"the faults {active} affected the subject")
+    verbs = {fault: command.split()[0] for _, fault, command in truth.fault_starts}
+    required = {fault for fault in active if verbs[fault] in ("crash", "pause", "skew", "drift")}
+    required |= {claim.losses.fault for claim in answer if isinstance(claim, gossip_claims.GossipLost)} - {0}
+    require(required <= named, f"the faults {required} stopped the subject or its gossip")
+    require(not any(verbs[fault] in ("disk", "dup") for fault in named), "a named fault cannot delay a heartbeat")

@@ -334,7 +334,7 @@ class GroundTruth:
             if number in queued:
                 continue
             # A link loses a message as a whole, but a throttle rejects single copies of it.
-            overflowed = link.fault.bytes_per_s and link._free_at_us - world.now > 4_000_000
+            overflowed = link.fault.bytes_per_s and link._throttle._busy_until_us - world.now > 4_000_000
             self._lose(world, message, "cut" if link.cut else "throttle" if overflowed else "loss")
 
     def _lose(self, world, message, cause):
