@@ -81,11 +81,8 @@ from cluster.core.raft.ready import (
     Tick,
     TransferLeadership,
 )
-from cluster.core.types import PENDING_PROPOSALS_MAX, Micros, NodeId, Rng, Role, sorted_by_number
+from cluster.core.types import PENDING_PROPOSALS_MAX, RUMOURS_MAX, Micros, NodeId, Rng, Role, sorted_by_number
 
-# A *rumour* is a test value that an operator spreads by gossip. Each node keeps this many of its own rumours, and a new
-# one overwrites the oldest.
-RUMOURS_MAX = 8
 RUMOUR_CHARS_MAX = 200
 # The gossip key under which a leader publishes its term, so that non-voters can redirect clients to it.
 LEADER_KEY = "raft/leader"

@@ -36,6 +36,9 @@ SNAPSHOT_CHUNKS_MAX = 4  # chunks in flight per follower
 SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024
 # A leader rejects further writes as "overloaded" while this many are waiting to be committed.
 PENDING_PROPOSALS_MAX = 8_192
+# A *rumour* is a test value that an operator spreads by gossip. Each node keeps this many of its own rumours, and a new
+# one overwrites the oldest.
+RUMOURS_MAX = 8
 NODES_MAX = 100
 
 NODE_ID_PATTERN = r"n[1-9][0-9]{0,8}"

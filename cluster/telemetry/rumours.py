@@ -11,8 +11,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.core.replica import RUMOURS_MAX as RUMOURS_PER_NODE_MAX
 from cluster.core.types import NODES_MAX, NodeId
+from cluster.core.types import RUMOURS_MAX as RUMOURS_PER_NODE_MAX
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.events import RumourLearned
 from cluster.telemetry.view import RUMOURS_MAX, ClusterView, Rumour
