@@ -27,8 +27,7 @@ from cluster.telemetry.traffic import NodeTraffic, StdinWritten, TrafficCounted
 
 _PARTIAL_BYTES_MAX = 1_024  # how much of a node's unterminated stdout line is kept for error messages
 _QUIESCENCE_TIMEOUT_US: Micros = 1 * SECOND
-# On a system that does not report thread states, a runnable thread that waits for a CPU looks idle, so the samples must
-# be further apart.
+# On a system that does not report thread states, each sample runs `ps`, so the samples are further apart.
 _SAMPLE_INTERVAL_US: Micros = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
 
 

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 import psutil
 
 from cluster.core.types import SECOND, Micros
-from cluster.runtime.platform.processes import REPORTS_THREAD_STATES
+from cluster.runtime.platform.processes import REPORTS_THREAD_STATES, is_any_runnable
 from cluster.runtime.process_tree import find_trees
 
 # Listing all processes and reading their usage takes milliseconds, which delays the router's other work.
@@ -92,6 +92,8 @@ def measure_activity(processes: list[psutil.Process]) -> Activity:
                 switches += sum(task.num_ctx_switches())
                 cpu_s += sum(task.cpu_times()[:2])
                 is_running |= REPORTS_THREAD_STATES and task.status() in _BUSY_STATES
+    if not REPORTS_THREAD_STATES:
+        is_running = is_any_runnable(process.pid for process in processes)
     return Activity(switches, cpu_s, is_running)
 
 

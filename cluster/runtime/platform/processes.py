@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import time
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -23,6 +24,7 @@ VM_COUNTERS_FILE: Final = Path("/proc/vmstat")
 
 _PR_SET_PDEATHSIG: Final = 1
 _WATCHDOG_INTERVAL_S: Final = 0.1
+_PS_TIMEOUT_S: Final = 1.0
 
 
 def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:
@@ -87,6 +89,21 @@ def is_running(pid: int) -> bool:
         return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
     except (ProcessLookupError, PermissionError, OverflowError, psutil.Error):
         return False
+
+
+def is_any_runnable(pids: Iterable[int]) -> bool:
+    """Return whether a process is running, or waiting for a CPU or a disk. For systems without `REPORTS_THREAD_STATES`.
+
+    macOS's `ps` has the privilege to read thread states, which psutil lacks. Returns False if `ps` fails.
+    """
+    import subprocess
+
+    command = ("ps", "-o", "state=", "-p", ",".join(map(str, pids)))
+    try:
+        states = subprocess.run(command, capture_output=True, timeout=_PS_TIMEOUT_S, check=False).stdout.split()
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return any(state.startswith((b"R", b"U", b"D")) for state in states)
 
 
 def controlling_terminal(pid: int) -> str:

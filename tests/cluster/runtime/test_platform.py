@@ -6,6 +6,7 @@ import asyncio
 import errno
 import fcntl
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -23,7 +24,7 @@ from cluster.runtime.platform.named_sockets import (
     named_socket_address,
     peer_is_same_user,
 )
-from cluster.runtime.platform.processes import controlling_terminal, is_running
+from cluster.runtime.platform.processes import controlling_terminal, is_any_runnable, is_running
 from cluster.runtime.platform.sockets import allow_datagram_size, set_connection_option
 from cluster.runtime.platform.system import IS_LINUX, IS_MACOS, cpu_model
 
@@ -202,3 +203,20 @@ def test_pbcopy_is_used_on_macos_but_not_over_ssh(monkeypatch):
 
 def test_cpu_model_is_never_empty():
     assert cpu_model()
+
+
+def test_busy_process_is_runnable_and_a_stopped_one_is_not(monkeypatch):
+    with subprocess.Popen(
+        [sys.executable, "-c", "print(flush=True)\nwhile True: pass"], stdout=subprocess.PIPE
+    ) as busy:
+        try:
+            busy.stdout.readline()
+            assert is_any_runnable([busy.pid])
+            with monkeypatch.context() as without_ps:
+                without_ps.setenv("PATH", "")
+                assert not is_any_runnable([busy.pid])
+            busy.send_signal(signal.SIGSTOP)
+            os.waitpid(busy.pid, os.WUNTRACED)
+            assert not is_any_runnable([busy.pid])
+        finally:
+            busy.kill()
