@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
@@ -27,7 +28,8 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
         await lab.order(cut)
         # Each node convicts every node on the other side of the partition.
         await lab.until(lambda view: sum(verdict.is_suspected for verdict in view.verdicts) >= 12)
-    await lab.until(lambda view: view.ops and view.ops.ok > 100)
+    running = await lab.until(lambda view: view.ops and view.ops.ok > 100)
+    assert running.ops
     before = len(lab.heard)
     await lab.order("freeze")
     stood = await lab.until(lambda view: view.freeze_duration_us > 4 * SECOND)
@@ -39,12 +41,15 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     assert happened == []
     assert after.ops
     assert after.ops.unknown == stood.ops.unknown
-    assert after.ops.unavailable_us - stood.ops.unavailable_us < SECOND
+    # The freeze would be one long gap. `unavailable_us` also sums the short ones, which a busy machine causes.
+    assert after.ops.longest_gap_us <= max(running.ops.longest_gap_us, SECOND)
     assert {light.state for light in after.checks.values()} == {"ok"}
 
 
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
-    lab = await labs.open(LabSpec(nodes=5, seed=13, policy=STEADY))
+    # With CheckQuorum, the old leader would step down first whenever the election takes a second round.
+    policy = replace(STEADY, raft=replace(STEADY.raft, check_quorum=False))
+    lab = await labs.open(LabSpec(nodes=5, seed=13, policy=policy))
     old = find_running_leader(lab.view)
     await lab.order("to role leader")
     await lab.order("cut leader,followers.1 | rest")
@@ -61,6 +66,7 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     }
     before = len(lab.heard)
     await lab.order("thaw")
+    await lab.order("heal")
     await lab.until(lambda view: old not in [node for node, state in display_states(view).items() if state == "stale"])
     assert [event.role for event in lab.heard[before:] if isinstance(event, RoleReported) and event.node == old][
         :1

@@ -1,9 +1,14 @@
-"""A cluster at a tenth of the pace behaves the same per second of lab time."""
+"""A cluster behaves the same per second of lab time at any pace.
+
+Nothing is measured at full speed. There, a busy machine stalls a node for longer than its timeouts, and the node
+rightly reports a clock gap or starts an election.
+"""
 
 from __future__ import annotations
 
 import pytest
 
+from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
@@ -25,16 +30,21 @@ async def message_rate(lab: Listener, for_us: Micros) -> float:
     Measured between two states of each node, because at a slow pace a state arrives sooner in lab time.
     """
     before = states(await lab.until(lambda view: states(view).keys() == view.nodes.keys()))
-    began_us = lab_us(lab.view, lab.view.now_us)
-    after = await lab.until(lambda view: lab_us(view, view.now_us) - began_us >= for_us)
+    await run_for(lab, for_us)
+    after = lab.view
     return sum(
         (state.sent - before[node].sent) * SECOND / (lab_us(after, state.at_us) - lab_us(after, before[node].at_us))
         for node, state in states(after).items()
     )
 
 
-async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
-    """Return the failover time, and the silence before a conviction, both in lab time."""
+async def run_for(lab: Listener, for_us: Micros) -> None:
+    began_us = lab_us(lab.view, lab.view.now_us)
+    await lab.until(lambda view: lab_us(view, view.now_us) - began_us >= for_us)
+
+
+async def measure_failover(lab: Listener) -> tuple[Micros, Micros, Micros]:
+    """Return the lab time from a partition to the election and to the first conviction, and the reported silence."""
     since = len(lab.heard)
     old = find_running_leader(lab.view)
     cut = await lab.fault("cut leader,followers.1 | rest")
@@ -53,36 +63,31 @@ async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
     found = happened()
     assert found is not None
     elected, verdict = found
-    return lab_us(lab.view, elected.at_us) - lab_us(lab.view, cut.at_us), verdict.silence_us
-
-
-async def heal(lab: Listener) -> None:
-    await lab.order("heal")
-    await lab.until(standing)
-    await lab.until(lambda view: view.acked is not None)
+    cut_us = lab_us(lab.view, cut.at_us)
+    return lab_us(lab.view, elected.at_us) - cut_us, lab_us(lab.view, verdict.at_us) - cut_us, verdict.silence_us
 
 
 @pytest.mark.exhaustive
 async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=17, workload_rate=0))
-    usual = await message_rate(lab, 3 * SECOND)
+    await lab.order("pace 1/10")
+    await run_for(lab, Policy().detect.local_pause_us)  # lets the cluster recover from any stall at full speed
+    await lab.until(lambda view: standing(view) and not any(verdict.is_suspected for verdict in view.verdicts))
     before = len(lab.heard)
+    await lab.order("pace 1/4")
+    usual = await message_rate(lab, 2 * SECOND)
     await lab.order("pace 1/10")
     assert await message_rate(lab, SECOND) == pytest.approx(usual, rel=0.1)
     assert not [
         event for event in lab.heard[before:] if isinstance(event, RoleReported | ClockGap | SuspicionChanged)
     ], "a change of pace is no fault"
-    elected_us, silence_us = await measure_failover(lab)
+    elected_us, convicted_us, silence_us = await measure_failover(lab)
     # One timeout of 150 to 300 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
     assert 100 * MS <= elected_us <= 630 * MS
-    before = len(lab.heard)
+    # The silence began with the last gossip heartbeat: in the round before the partition, or relayed just after it.
+    assert silence_us == pytest.approx(convicted_us, abs=2 * Policy().gossip.interval_us)
+    assert silence_us > Policy().detect.acceptable_pause_us
     await lab.order("pace 1")
-    await heal(lab)
-    assert not [event for event in lab.heard[before:] if isinstance(event, ClockGap)]
-    # At full speed, scheduling delays weigh ten times more in lab time. They only add, so take the minimum.
-    silences_us = []
-    for _ in range(3):
-        silences_us.append((await measure_failover(lab))[1])
-        await heal(lab)
-    assert silence_us == pytest.approx(min(silences_us), rel=0.1)
+    await lab.order("heal")
+    await lab.until(lambda view: standing(view) and view.acked is not None)
     assert {light.state for light in lab.view.checks.values()} == {"ok"}

@@ -70,6 +70,8 @@ async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: R
         (*(LinkFault(a, b, cut=True) for a, b in cut), LinkFault("w1", leader, cut=True))
     )
     await running.until(lambda: _leader(running) not in ("", leader))
+    # The old leader can outlast the election. Until it steps down, it accepts writes whose outcome is unknown.
+    await running.until(lambda: running.roles(leader)[-1] != "leader")
     await kv.put("during", "x")
     alone = RaftKv(
         [url for url in running.group.urls if url.endswith(f"/n{leader[2:]}")],
