@@ -15,6 +15,7 @@ from typing import Final
 
 import msgspec
 
+from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Rng
 from cluster.external.maelstrom.message import Header, build_alteration
 from cluster.telemetry.traffic import Alteration
@@ -60,7 +61,7 @@ def _find_values(line: bytes) -> Iterator[tuple[Path, re.Match[bytes]]]:
 def _decode_key(text: bytes) -> str:
     try:
         return msgspec.json.decode(text, type=str)
-    except msgspec.DecodeError:  # such as half of a surrogate pair, which routing does not reject
+    except UNDECODABLE:  # such as half of a surrogate pair, which routing does not reject
         return text[1:-1].decode()
 
 
