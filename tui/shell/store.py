@@ -22,6 +22,7 @@ from cluster.commands.model import Rumour
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.shell.reducer import Change, reduce
 from tui.shell.urgent_events import COUNTER_EVENTS
@@ -167,6 +168,7 @@ class Store:
             rumour = parse(text)
             asked = isinstance(rumour, Rumour) and bool(rumour.origin_hint)
         message_includes_command = verb is not None and verb.group == "messages"
+        text = name_servers(self.view, text)  # keys send node IDs
         return CommandResponse(text, event.ok, event.answer, undoable, asked, message_includes_command)
 
     def _reconcile(self, ui: UiState) -> UiState:

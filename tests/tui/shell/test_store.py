@@ -6,6 +6,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import build_roster
 from tests.tui.builders import running_context, ui_state
+from tests.tui.modes.own import sample_servers
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, split_brain
 from tui.modes.lab.reducer import CursorMoved, describe_undo
 from tui.modes.lab.state import LabState
@@ -152,3 +153,10 @@ def test_recording_indicator_clears_when_recording_stops() -> None:
         (e.CommandDone(ZERO, e.RECORDER, 0, "record", False, "disk full", CommandOutcome.RECORDING_STOPPED),)
     )
     assert not known.ui.mode_state(LabState).recording
+
+
+def test_response_names_the_server_that_a_key_targeted():
+    known = Store(sample_servers.split_brain().view, ui_state(), "me")
+    known.track_command(7, "crash n1")
+    (response,) = known.apply_events((e.CommandDone(ZERO, "me", 7, "crash n1", True, ""),))
+    assert response.line == "crash etcd1"

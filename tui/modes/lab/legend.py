@@ -29,6 +29,7 @@ _RUMOUR_MEANINGS = {
     "cut": "partitioned from the origin",
     "paused": "paused",
     "dead": "down",
+    "uncounted": "not counted: started after the rumor, or crashed before receiving it",
 }
 _LAG_MEANINGS = {
     lag_table.OLD_KEYS: "observer has outdated data",

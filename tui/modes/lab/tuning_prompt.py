@@ -32,8 +32,7 @@ def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
     field = TUNABLE_PARAMETERS[field_name]
     current = tuning.format_value(field_name)
     values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))
-    position = f"{_FIELD_NAMES.index(field_name) + 1}/{len(_FIELD_NAMES)}"
-    return Prompt(TUNE_COMMAND, f"tune {position} {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
+    return Prompt(TUNE_COMMAND, f"tune {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
 
 
 class TuningPrompt:

@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
+from cluster.core.raft.membership import Membership
 from cluster.core.types import MS
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -167,3 +168,15 @@ def test_stopped_workload_is_visible_in_every_situation(situation):
     assert "w to start the clients" in " ".join(lines(narrator.rows(view, replace(ui, presenting=True), 200, 4)))
     assert "Healthy" not in narrator.current_sentence(view)[0]
     assert "Type 'workload on'" in " ".join(plain_text.describe_status(view))
+
+
+@pytest.mark.parametrize(
+    ("voters", "is_committed", "is_offered"), [(4, True, True), (4, False, False), (5, True, False)]
+)
+async def test_forget_is_suggested_exactly_when_it_is_accepted(tmp_path, voters, is_committed, is_offered):
+    async with fake_lab(tmp_path, 5) as lab:
+        disturb(lab, "crash n5", "n5")
+        membership = Membership(tuple(lab.event_hub.view.nodes)[:voters])
+        lab.event_hub.emit(e.MembershipReported("n1", now_us(), 9, 1, membership, is_committed))
+        assert ("'forget n5'" in narrator.current_sentence(lab.event_hub.view)[0]) == is_offered
+        assert lab.ask("forget n5").ok == is_offered

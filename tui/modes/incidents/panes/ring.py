@@ -20,7 +20,7 @@ from tui.modes.incidents.panes.servers import describe_activity, render_server_l
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.canvas import Canvas, Point
-from tui.widgets.drawing.spans import width_of
+from tui.widgets.drawing.spans import clip, width_of
 
 MIN_WIDTH = 44
 MIN_HEIGHT = 6
@@ -114,7 +114,7 @@ def _draw_statuses(run: RunView, ui: UiState, canvas: Canvas, width: int) -> Non
     for number, spans in enumerate(lines):
         x = (canvas.width - width) // 2 + 1
         y = (canvas.height - len(lines) + 1) // 2 + number
-        for text, style in spans:
+        for text, style in clip(tuple(spans), width):
             canvas.put(x, y, text, style)
             x += len(text)
 
@@ -127,7 +127,7 @@ def _render_server_status(run: RunView, ui: UiState, name: str, width: int) -> l
     lines = [render_server_label(run, name, ui)]
     for part in parts:
         if width_of(lines[-1]) + len(SEPARATOR) + width_of(part) > width:
-            lines.append([(" " * (2 + len(name)), ""), *part])
+            lines.append([(" " * min(2 + len(name), width - width_of(part)), ""), *part])
         else:
             lines[-1] += [(SEPARATOR if len(lines[-1]) > 2 else " ", "dim"), *part]
     return lines

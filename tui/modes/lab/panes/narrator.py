@@ -31,6 +31,7 @@ from cluster.telemetry.quorum import (
     reachable_voters,
     voters_of,
 )
+from cluster.telemetry.roster import current_members
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned, side_letter
@@ -363,6 +364,9 @@ def _narrate_nodes_down(view: ClusterView) -> Sentence | None:
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
+    if view.group is not None and view.group.is_committed and not {*down} & {*current_members(view)}:
+        forget = f"To stop gossip about {'it' if len(down) == 1 else 'them'}, run 'forget {','.join(down)}'."
+        return f"{join_names(down)} {verb} down, and not in the Raft membership. {forget}", "warn"
     return (
         f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_describe_fault_tolerance(view)}",
         "warn",

@@ -56,3 +56,10 @@ def test_small_pane_falls_back_to_a_table() -> None:
     view = view_of("gc-false-positive", removed(7_000))
     assert "rows received" in joined_text(broken.rows(view, UiState(), 100, 6))
     assert "rows received" not in joined_text(broken.rows(view, UiState(), 100, 9))
+
+
+@pytest.mark.parametrize("width", range(ring.MIN_WIDTH + 2, 60))
+def test_status_does_not_run_into_a_narrow_ring(width):
+    text = joined_text(ring.render_ring(removed(7_000), UiState(), width, 9))
+    assert "removed by db1 " in text
+    assert "rows wiped 248 ✖ " in text

@@ -39,7 +39,7 @@ CELL_GLYPHS = {
     "cut": ("╳", "/", "warn"),
     "paused": ("‖", "=", "paused"),
     "dead": ("✖", "x", "dead"),
-    "uncounted": (" ", " ", "dim"),  # started after the rumor, or crashed before receiving it
+    "uncounted": ("–", "-", "dim"),
 }
 LEGEND_LABELS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
 # From this pane width, the summary also says how many rounds gossip would need if nodes only pushed and never pulled.
