@@ -18,7 +18,6 @@ class MetamorphicCase(SpecTable, frozen=True, kw_only=True):
     Attributes:
         overrides: The settings to change, relative to `base`.
         base: The configuration to start from: the incident's broken one or its fixed one.
-        expect: The expected verdict.
         why: The reason for the expectation, which is shown to the user.
         min_violations: The run must have at least this many violations.
     """

@@ -1,13 +1,10 @@
 """The control messages that the runner of an incident exchanges with the incident's processes over a Unix socket.
 
-The runner (`scenarios.run`) starts the processes and injects the faults. A typical exchange with one process is:
+A typical exchange with one process is:
 1. The process starts with a `ProcessConfig`, connects, and sends `Hello` and then `Ready`.
 2. The runner sends `Arm` for each fault that the process must inject itself, and then `StartWorkload`.
 3. The process reports its progress with messages such as `Traced` and `Done`.
 4. The runner sends `Finish`.
-
-A process injects a fault at a failpoint, which is a named place in its code. A hit is one pass through a failpoint.
-Network faults are injected by a proxy, a process that relays the calls between other processes.
 
 Two fields are common to several messages. `name` is the name of the process that sends the message. `fault_index`
 identifies one of the run's faults.

@@ -1,7 +1,5 @@
 """Writes the records of an incident run (ledgers, histories, traces) as JSON Lines, without user-space buffering.
 
-A *ledger* is an append-only log of a service's side effects, such as charges.
-
 Invariants:
 - A line is complete in the page cache when `write` returns, so it survives if the process is killed next.
 - A failed or partial write raises `EnvironmentFailed` with the file's name.

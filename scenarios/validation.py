@@ -25,7 +25,7 @@ from scenarios.spec.positions import line_by_key
 
 
 class Validation(msgspec.Struct, frozen=True):
-    """The result for one incident. `slug` is the incident's name, or "" if the spec gives none."""
+    """The result for one incident. `slug` is "" if the spec gives none."""
 
     path: str
     slug: str
@@ -44,8 +44,8 @@ def validate_incidents(directories: Iterable[Path]) -> list[Validation]:
 def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Validation:
     """Validate the incident in `directory`.
 
-    `paths_by_slug` maps the slug (name) of each other incident to its directory. It is an error if this incident has
-    one of those slugs.
+    `paths_by_slug` maps the slug of each other incident to its directory. It is an error if this incident has one of
+    those slugs.
     """
     file = display_path(directory / SPEC_FILE)
     try:
@@ -76,7 +76,7 @@ def _parse_problem(file: str, error: str) -> Problem:
 
 
 def _pack_spec_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
-    """Yield the errors that only a pack (a user's own incident) can have: a reserved slug, and missing modules."""
+    """Yield the errors that only a pack can have: a reserved slug, and missing modules."""
     if spec_check.spec is None:
         return
     if error := reserved_slug_error(spec_check.spec.slug):

@@ -1,8 +1,7 @@
-"""Lists incidents and loads them by slug, their unique name: for example, `load_incident("stale-lock-holder")`.
+"""Lists incidents and loads them by slug: for example, `load_incident("stale-lock-holder")`.
 
-An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`). It
-is either built in, or a *pack* that the user keeps outside the installation. *Registering* a pack's directory makes the
-pack available by slug and allows its code to run.
+An incident is either built in or a pack. *Registering* a pack's directory makes the pack available by slug and allows
+its code to run.
 
 Invariants:
 - The workload module and the oracle are found by directory name; no incident is hard-coded here.

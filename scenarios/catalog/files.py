@@ -1,6 +1,5 @@
 """Locates the files of the built-in incidents, and reads spec files.
 
-A *spec file* is the TOML file that defines an incident. A *slug* is an incident's ID, such as `stale-lock-holder`.
 A built-in incident lives in `scenarios/FAMILY/NAME/`, such as `scenarios/election/stale_lock_holder/`.
 """
 

@@ -14,7 +14,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     """One row of the incident list.
 
     Attributes:
-        row: The incident's number, slug (name) and family (category), and the report on which it is based.
+        row: The incident's number, slug and family, and the report on which it is based.
         spec: The incident spec; None if the incident is unimplemented or its spec is invalid.
         error: The validation error of an invalid spec.
         pack: The directory of an incident that is not built in.

@@ -1,8 +1,4 @@
-"""Imports an incident's code: its workload module (`play.py`) and its oracle (`oracle.py`).
-
-An *incident* reproduces a known production failure. It is either built in, or loaded from a *pack*: a directory that
-holds a user's own incident.
-"""
+"""Imports an incident's code: its workload module (`play.py`) and its oracle (`oracle.py`)."""
 
 from __future__ import annotations
 
@@ -25,10 +21,7 @@ from scenarios.spec.settings import resolve_settings
 
 
 class WorkloadModule(Protocol):
-    """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases.
-
-    A metamorphic case reruns the incident with other settings and states the verdict that the oracle must reach.
-    """
+    """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases."""
 
     METAMORPHIC: tuple[MetamorphicCase, ...]
 

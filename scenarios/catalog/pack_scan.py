@@ -1,8 +1,5 @@
 """Finds the user's incident packs and reads their specs. Runs no pack code.
 
-A *pack* is a directory outside the installation that defines one incident (a reproducible failure scenario). Its *spec*
-describes the incident. Its *slug* is the name that selects the incident on the command line.
-
 A pack is known if the user has registered it by typing its path, or if it is in a directory that the configuration
 lists. No two incidents can have the same slug.
 """

@@ -1,6 +1,6 @@
 """Loads the workload module and the oracle of a pack, and reports errors in them with their file and line.
 
-A pack is a directory of user-written incidents, which do not ship with faultline. An incident has these modules:
+An incident has these modules:
 
 - The workload module (`workload.py` or `play.py`) generates a run's input. It is required only if the incident spec
   passes that input to a process as `$workload`.
@@ -135,8 +135,7 @@ def resolve_process_module(directory: Path, name: str) -> str:
 class PackWorkload:
     """The workload module of a pack. Without one, the workload is empty.
 
-    The module may also list metamorphic cases, each of which reruns the incident with other settings and predicts the
-    verdict. With `check_cases`, those settings are validated against `spec`.
+    The module may also list metamorphic cases. With `check_cases`, their settings are validated against `spec`.
     """
 
     def __init__(self, directory: Path, spec: IncidentSpec | None, *, check_cases: bool = True) -> None:
@@ -191,8 +190,6 @@ def _load_metamorphic_cases(module: ModuleType, spec: IncidentSpec | None) -> tu
 
 
 class PackOracle:
-    """The oracle of a pack."""
-
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         module = import_pack_module(directory, "oracle")

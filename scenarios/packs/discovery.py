@@ -1,4 +1,4 @@
-"""Finds incidents on disk. An incident is a directory that contains a spec file, `incident.toml`."""
+"""Finds incidents on disk."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Imports the Python modules of a pack, as a package with a name that is unique to its directory.
 
-A *pack* is a directory of additional incidents, outside faultline's installation. A module in a pack can import its
-sibling `pool.py` with either `import pool` or `from . import pool`.
+A module in a pack can import its sibling `pool.py` with either `import pool` or `from . import pool`.
 
 Invariants:
 - A pack's directory is never added to `sys.path`. Its modules cannot shadow those of faultline or of another pack.

@@ -1,4 +1,4 @@
-"""Formats paths and exceptions for errors in the code of a *pack*: an incident that does not ship with faultline."""
+"""Formats paths and exceptions for errors in the code of a pack."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Records which packs this process may load: those named on the command line, and those in configured directories.
 
-A pack holds incidents outside the installation. Loading one runs its Python code, so the user must allow it.
+Loading a pack runs its Python code, so the user must allow it.
 
 Invariants:
 - Only the command line and the user's configuration add to the registry. Saved files, such as run records, drill
@@ -23,8 +23,7 @@ class Registry:
     Attributes:
         search_path: Returns the configured directories. It is a function, so that the configuration is read only
             by commands that look for packs.
-        named: The incidents whose paths were given on the command line. Maps each slug (incident name) to the
-            incident's directory.
+        named: The incidents whose paths were given on the command line. Maps each slug to the incident's directory.
     """
 
     def __init__(self) -> None:

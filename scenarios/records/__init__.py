@@ -3,7 +3,7 @@
 A *ledger* lists the side effects that a service performed, such as charges. A *history* lists a client's requests and
 responses. A *trace* lists the events that a process reports about itself. See `scenarios.records.reader` for details.
 
-This is the API for an incident's `oracle.py`, which checks a finished run for violations and may read nothing else.
+This is the API for an incident's `oracle.py`, which may read nothing else.
 """
 
 from __future__ import annotations

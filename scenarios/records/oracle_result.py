@@ -1,4 +1,4 @@
-"""`OracleResult`, which an incident's oracle (its checker) returns after reading the logs of a run."""
+"""`OracleResult`, which an incident's oracle returns after reading the logs of a run."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The result of an incident run, as `verdict.json` stores it and the user interfaces show it.
 
-The incident's oracle finds the violations in a run's records. It also checks *coverage conditions*, such as "the lock
-expired during the pause", which show that the run exercised the failure. If one is unmet, the verdict is VACUOUS.
+The oracle checks *coverage conditions*, such as "the lock expired during the pause", which show that the run exercised
+the failure. If one is unmet, the verdict is VACUOUS.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Shared queries for the oracles, which check the records that an incident's run leaves behind.
-
-A client's *history* records its requests and their results. A service's *ledger* records what the service did. Each
-record is one `Line`.
-"""
+"""Shared queries for the oracles, which check the records that an incident's run leaves behind."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Reads and validates the files that an incident run leaves in its directory.
 
-These files are the only input of the incident's oracle (`oracle.py`), which checks the finished run for violations. For
-example, an oracle calls `Records.ledger("payd")` to look for an order that the payment service charged twice, and
-returns the violations that it found.
+These files are the only input of the incident's oracle. For example, an oracle calls `Records.ledger("payd")` to look
+for an order that the payment service charged twice, and returns the violations that it found.
 
 The directory contains these files. Each line of a `.jsonl` file is one record, which is read as a `Line`.
 
@@ -48,10 +47,7 @@ class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The parameters of a run.
 
     Attributes:
-        slug: The incident's ID, such as "stale-lock-holder".
-        variant: The configuration that ran, such as the broken or the fixed one.
         settings: The value of each setting. The key in `params.json` is "toggles".
-        scale: The factor by which every duration of the incident is multiplied.
     """
 
     slug: str

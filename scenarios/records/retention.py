@@ -1,4 +1,4 @@
-"""Deletes the oldest run directories (the records of incident runs) when their number or total size exceeds a limit.
+"""Deletes the oldest run directories when their number or total size exceeds a limit.
 
 Invariants:
 - Only directories whose name matches that of a run directory are deleted.

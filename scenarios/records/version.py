@@ -1,4 +1,4 @@
-"""The format version of a run directory (the records of one incident run), stored in its `version.json`.
+"""The format version of a run directory, stored in its `version.json`.
 
 Invariants:
 - A directory without the file has version 1, which every later release can read.

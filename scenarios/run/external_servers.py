@@ -2,10 +2,9 @@
 
 Normally faultline starts its own servers for each service that an incident needs, such as the key-value store `kv`.
 `--backend` replaces them in one of two ways, each of which rules out some faults:
-- `--backend kv=URL` uses external servers, which are already running. A run can disrupt the connections to them, but
-  not the servers themselves.
-- `--backend kv=etcd` uses a substitute program, an installed server binary that the run starts. A run can inject any
-  fault except the loss of single messages between those servers.
+- `--backend kv=URL` uses external servers. A run can disrupt the connections to them, but not the servers themselves.
+- `--backend kv=etcd` uses a substitute program. A run can inject any fault except the loss of single messages between
+  those servers.
 
 For example, an incident that kills a server of `kv` is rejected with external servers, but runs with a substitute.
 """
@@ -33,8 +32,8 @@ def probe_external_servers(
 ) -> float:
     """Check that the given servers are reachable and support the runs, and return the time scale to use.
 
-    The time scale multiplies all of the incident's durations. The requested one, `scale`, is increased if
-    etcd would otherwise round up the incident's lease TTL, which would make locks expire too late.
+    The requested `scale` is increased if etcd would otherwise round up the incident's lease TTL, which would make locks
+    expire too late.
 
     Raises:
         UsageError: A run needs something that the servers do not support.

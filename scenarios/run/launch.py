@@ -1,8 +1,7 @@
 """Executes one run of an incident: sets up its temporary resources, runs its event loop, and releases the resources.
 
-The resources are a working directory, the ports of the servers and proxies, and the zygote, which is the helper process
-that forks the run's processes. An `Orchestrator` drives the run. Meanwhile, a `RunAttachServer` streams the run's
-*records* (the logs of what happened) to clients such as the UI.
+The resources are a working directory, the ports of the servers and proxies, and the zygote. An `Orchestrator` drives
+the run. Meanwhile, a `RunAttachServer` streams the run's records to clients such as the UI.
 """
 
 from __future__ import annotations
@@ -38,8 +37,7 @@ from scenarios.watch.server import RunAttachServer
 class Traces:
     """One trace file per process, created on its first event.
 
-    A trace holds the events that a process reports about itself. The incident's checker (its oracle) uses the
-    trace to confirm that a run exercised the failure, and the dashboard displays it.
+    The oracle uses the trace to confirm that a run exercised the failure, and the dashboard displays it.
 
     A trace is never used as evidence of a violation.
     """

@@ -2,16 +2,13 @@
 
 The module `launch` prepares the run's directories and ports. An `Orchestrator` then goes through these phases:
 1. Start the proxies, the backend servers (such as Redis) and the incident's application processes.
-2. Arm the failpoints: send each process the faults that it must inject at named places in its own code.
-3. Run the workload, which is the work of the client processes. Meanwhile, a `Timeline` injects the faults from the
-   incident spec, and the operator (the user) can enter commands such as `pause w1`.
+2. Arm the failpoints: send each process the faults that it must inject itself.
+3. Run the workload. Meanwhile, a `Timeline` injects the faults from the incident spec, and the operator can enter
+   commands such as `pause w1`.
 4. Shut down, once the clients are done or the time limit is reached.
 
-A helper process, the zygote, forks all processes and sends a `Report` whenever one starts, stops, continues or exits.
-
 In this module, a run fails if it cannot be completed, for example because a process crashes unexpectedly. That is
-unrelated to violations, which the incident's checker finds afterwards in the *records*: the JSON lines that the run's
-processes write.
+unrelated to violations, which the oracle finds afterwards in the records.
 """
 
 from __future__ import annotations
@@ -61,8 +58,7 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     Attributes:
         records_dir: The directory for the records, which is kept after the run.
         work_dir: The private working directory, which is removed.
-        clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen
-            (paused as a whole, including its clock).
+        clock_path: The file through which the processes share the run's clock; "" if the run cannot be frozen.
     """
 
     records_dir: Path
@@ -278,7 +274,6 @@ class Orchestrator:
         self._state_changed.set()
 
     def _start_server(self, name: str) -> None:
-        """Start one server of a backend, such as `kv1`."""
         servers = self._environment.servers
         launch = servers.launch_parameters(
             name, self._environment.proxies.proxied_urls(name, {**servers.urls, **servers.peer_addresses_to_proxy})
@@ -286,7 +281,6 @@ class Orchestrator:
         self._processes.start(name, launch.entry, launch.payload)
 
     def _start_app_process(self, proc: ProcessSpec) -> None:
-        """Start one of the incident spec's application processes."""
         self._start_process(
             proc.name, proc.module, resolve_arguments(proc, self._settings, self._workload, self._params.scale)
         )

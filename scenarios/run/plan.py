@@ -25,7 +25,7 @@ class RunPlan(msgspec.Struct, frozen=True):
     Attributes:
         spec: The incident spec, without the processes, links and faults that the options disable.
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
-        failpoints: The places in the code at which the user may inject a fault, as "NAME@PROCESS". An example is
+        failpoints: The failpoints at which the user may inject a fault, as "NAME@PROCESS". An example is
             "pay.before_charge@w1".
         waits_for_go: Whether the workload starts only when the UI sends the command `START_WORKLOAD`.
     """
@@ -70,7 +70,7 @@ def plan_run(incident: Incident, options: RunOptions, seed: int, *, has_ui: bool
 
 
 def _with_pack_modules(spec: IncidentSpec, pack_dir: Path) -> IncidentSpec:
-    """Return the spec with importable module names for the processes of a pack (an incident that is not built in)."""
+    """Return the spec with importable module names for the processes of a pack."""
     processes = tuple(
         msgspec.structs.replace(proc, app=resolve_process_module(pack_dir, proc.app)) for proc in spec.processes
     )

@@ -1,9 +1,8 @@
 """Starts, signals and monitors the processes of one incident run.
 
-This module executes in the *runner*, the process that controls the run. A helper process, the *zygote*, forks the run's
-processes and sends a `Report` whenever one starts, stops, continues or exits. For example, when a fault kills the
-worker w1, the zygote reports the exit, and this module writes it to `supervisor.jsonl`. Each process also exchanges
-control messages with the runner over a Unix socket.
+This module executes in the runner. The zygote forks the run's processes and sends a `Report` whenever one starts,
+stops, continues or exits. For example, when a fault kills the worker w1, the zygote reports the exit, and this module
+writes it to `supervisor.jsonl`. Each process also exchanges control messages with the runner over a Unix socket.
 
 A process can be stopped (SIGSTOP) for two reasons:
 - A pause is a fault that stops one process. It is written to `supervisor.jsonl`.
@@ -257,8 +256,6 @@ class Processes:
 
 
 class _Connection(FramedConnection[ProcessMessage]):
-    """One process's connection."""
-
     def __init__(self, processes: Processes) -> None:
         super().__init__(PROCESS_CODEC)
         self._processes = processes

@@ -3,8 +3,7 @@
 To partition or delay the link between two processes, a run routes it through a proxy process (`scenarios.kit.proxy`).
 A proxy relays one of two kinds of traffic:
 - RPCs between two of the incident's own processes, over Unix sockets.
-- A TCP byte stream to a server of a *backend*, a service that the incident depends on, such as Redis. A backend is
-  *external* if the user supplies its servers.
+- A TCP byte stream to a server of a backend.
 
 Invariants:
 - Proxies are transparent. A process receives the proxy's address in place of the server's.
@@ -80,7 +79,6 @@ class Proxies:
         return frozenset((proxy.route.src, proxy.route.dst) for proxy in self._proxies.values() if proxy.args["calls"])
 
     def process_args(self, name: str) -> dict[str, Any]:
-        """Return the process arguments of the proxy `name`."""
         return self._proxies[name].args
 
     def rpc_routes(self, process: str) -> dict[str, str]:

@@ -1,11 +1,10 @@
 """Runs one incident with real processes and faults, and derives the verdict from its records.
 
-The *records* are the JSON lines that the processes write during the run. `run` is the entry point. It uses the sibling
-modules `plan` to validate the options and `launch` to start the processes.
+`run` is the entry point. It uses the sibling modules `plan` to validate the options and `launch` to start the
+processes.
 
 Invariants:
-- An incident has a broken and a fixed variant, which differ only in their settings. For a given seed, both run the
-  same faults and workload.
+- The variants differ only in their settings. For a given seed, both run the same faults and workload.
 - The runner does not know the expected outcome. The incident's `oracle.py` finds violations in the records alone.
 - No process, port or working directory of the run remains afterwards, even if the runner is killed.
 """
@@ -70,7 +69,7 @@ def run(incident: Incident, options: RunOptions, runs_dir: Path, ui: UiProcess |
 def create_records_dir(runs_dir: Path, plan: RunPlan) -> Path:
     """Create a new directory under `runs_dir`, and return its path.
 
-    The directory's name gives the start time, the incident, and the variant (such as the broken or the fixed system):
+    The directory's name gives the start time, the incident, and the variant:
     `20250131-120000.000-stale-lock-holder-broken`.
 
     The name ends in `-changed` if the user changed the settings, the faults or the workload.

@@ -1,12 +1,9 @@
 """Prepares and controls the backend servers of one incident run, such as Redis or a built-in Raft cluster.
 
-A backend is a named service in the incident spec, such as `kv`. A server is one of its processes, such as `kv1`. The
-servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
+The servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
 
 This module allocates the servers' ports and directories, but leaves starting their processes to the caller. A backend
 that the user replaces with external servers (`--backend`) has URLs but no group.
-
-A *link* is the network path from one server to another. A *link fault*, such as a partition, blocks or impairs a link.
 """
 
 from __future__ import annotations
@@ -36,7 +33,7 @@ UrlsByBackend = Mapping[str, tuple[str, ...]]  # backend name -> the URL of each
 def modules_to_preload(backends: Mapping[str, Backend]) -> tuple[str, ...]:
     """Return the client modules that are slow to import, so that the zygote imports them once before it forks.
 
-    The zygote is the parent of all processes of a run. A client that does not survive a fork is not included.
+    A client that does not survive a fork is not included.
     """
     return tuple(
         dict.fromkeys(

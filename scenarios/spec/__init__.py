@@ -1,5 +1,11 @@
 """The incident spec (`incident.toml`), with one module per table. Start with `model`, and then `parser`.
 
+Terms:
+- *Source*: a selection of records, such as `ledger/payd:charged` (see `sources`).
+- *Backend*: a group of servers of one kind that the incident depends on: `kv` consists of `kv1`, `kv2` and so on.
+- *Link*: the network path from one process or server to another.
+- *Failpoint*: a named place in a process's code, where it can inject a fault itself. Each pass through it is a *hit*.
+
 A struct field declares its TOML key with `name=` if the two differ. Some of those keys also have a newer spelling,
 which the manual uses and `aliases` converts: the table `toggle` is usually written `setting`.
 

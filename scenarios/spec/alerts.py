@@ -65,7 +65,7 @@ class Alert(SpecTable, frozen=True, kw_only=True):
 def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield an alert's validation errors.
 
-    `key` is the alert's location in the spec. `processes` names the incident's processes, including backend servers.
+    `processes` names the incident's processes, including backend servers.
     """
     if not NAME.match(alert.name):
         yield (

@@ -1,7 +1,6 @@
 """The `[backend.NAME]` tables of an incident spec: the servers that a run needs besides its application processes.
 
-A backend is a group of servers of one kind. The kinds `etcd` and `ringstore` (a Cassandra-style store) run as built-in
-clusters, which faultline implements itself.
+The kinds `etcd` and `ringstore` (a Cassandra-style store) run as built-in clusters, which faultline implements itself.
 
 A single server has the name of its backend, such as `redis`. Several servers are numbered, such as `redlock1` to
 `redlock5`. The servers of a built-in cluster are numbered even if there is only one.

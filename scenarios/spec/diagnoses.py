@@ -11,8 +11,6 @@
     text = "Client retry after a timeout"
     why_not = "a retry would show one worker and two request ids"
 
-A drill is a training exercise in which the trainee picks one of these diagnoses.
-
 Instead of these tables, a spec may have the keys `right = "TEXT"` and `wrong = ["TEXT (REASON)", …]` in `[drill]`. The
 parser converts them to diagnoses whose id is their text.
 """

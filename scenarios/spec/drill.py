@@ -1,9 +1,5 @@
 """The `[drill]` table of an incident spec: what an on-call drill shows, asks and expects.
 
-In a drill, a trainee is paged, for example because customers are charged twice, and must diagnose and fix the incident.
-The service runs its workload repeatedly, and each repetition is a *batch*. After each batch, the incident's oracle
-searches the records, which the trainee reads as logs, for violations of rules such as "duplicate_charge".
-
 An `expression` attribute computes a number from the records (`scenarios.spec.expressions`).
 
 In the TOML file, users write the attribute's name, unless its description gives another key, as in "(key `alert`)".

@@ -9,9 +9,8 @@
     source = "trace:lock.lost"
     field = "process"
 
-The incident's oracle finds the violations. Each has *subjects*, which are the things that it concerns, such as an order
-ID, and *cites* the records that prove it. A process is *faulted* if a fault paused, terminated or restarted it, or
-skewed its clock.
+Each violation has *subjects*, which are the things that it concerns, such as an order ID, and *cites* the records that
+prove it. A process is *faulted* if a fault paused, terminated or restarted it, or skewed its clock.
 
 A spec uses an attribute's name as its TOML key, unless the attribute's description gives another, as in "(key `per`)".
 `of` is an older spelling of `source`, and is still accepted (see `scenarios.spec.aliases`).
@@ -106,7 +105,7 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
 
 
 def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
-    """Yield the validation errors of one `[[drill.evidence]]` table, each starting with its path, `key`."""
+    """Yield the validation errors of one `[[drill.evidence]]` table."""
     if bool(rule.source) == bool(rule.gap_process):
         yield f"{key}: expected exactly one of the keys `source` and `gap`"
     if rule.gap_process and rule.gap_process not in (FAULTED, *processes):
@@ -117,7 +116,7 @@ def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) ->
 def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of `[drill.detail]`.
 
-    `baseline_variant` is the version of the service, broken or fixed, that runs while the service is still healthy.
+    `baseline_variant` is the variant that runs while the service is still healthy.
     """
     yield from empty_text_errors("drill.detail.question", detail.question)
     yield from _selection_errors("drill.detail", detail, processes)

@@ -1,7 +1,7 @@
 """Parses metric expressions, with which an incident spec computes a number from a run's records.
 
-An expression applies a function to a *source*, which selects records: `ledger/payd:charged` is the `charged` records in
-the ledger of the process `payd`. The table shows each function, with short names such as `charges` in place of sources.
+An expression applies a function to a source. The table shows each function, with short names such as `charges` in place
+of sources.
 
     count charges                               how many charges there are
     sum cents charges                           the total of their `cents` field
@@ -131,7 +131,7 @@ def parse_filtered_source(text: str) -> FilteredSource:
 
 
 def expression_errors(key: str, expression: str, processes: tuple[str, ...]) -> Iterator[str]:
-    """Yield the validation errors of a metric expression. Each starts with `key`, its location in the spec."""
+    """Yield the validation errors of a metric expression."""
     for text in _MINUS_OPERATOR.split(expression):
         yield from _term_errors(key, text, processes)
 

@@ -2,8 +2,8 @@
 
 Invariants:
 - A key that the fault's type does not use is rejected rather than ignored.
-- An incident runs in a broken and a fixed variant, and both must get the same faults. A fault's condition, such as
-  `when = "bus=mqtt"`, may therefore test only a setting that has the same value in both variants.
+- Both variants must get the same faults. A fault's condition, such as `when = "bus=mqtt"`, may therefore test only a
+  setting that has the same value in both variants.
 """
 
 from __future__ import annotations
@@ -52,7 +52,6 @@ class SpecNames(msgspec.Struct, frozen=True):
     Attributes:
         servers_by_backend: The names of each backend's servers.
         builtin_clusters: The backends that faultline implements itself. Links between their servers support faults.
-        setting_names: The names of all settings.
         valid_assignments: Every valid `SETTING=VALUE`.
         shared_settings: The names of the settings that have the same value in both variants.
         numbered_processes: The processes that share one definition in the spec, such as `{"w": ("w1", "w2")}`.
@@ -73,7 +72,6 @@ class SpecNames(msgspec.Struct, frozen=True):
 
 
 def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
-    """Yield a fault's validation errors. Each starts with `key`, the fault's place in the spec, such as `fault[0]`."""
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):

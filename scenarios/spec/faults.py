@@ -10,12 +10,10 @@ This fault pauses the process w1 for three seconds just before it charges a cust
 
 Each fault has exactly one trigger, which is one of these:
 - A time (`at_ms`).
-- A trace event (`trigger = "trace:EVENT@PROCESS"`), which is an event that a process reports about itself.
-- A failpoint (`trigger = "failpoint:NAME@PROCESS"`), which is a named place in a process's code. The process injects
-  the fault itself when it gets there. Each pass through a failpoint is a *hit*.
+- A trace event (`trigger = "trace:EVENT@PROCESS"`).
+- A failpoint (`trigger = "failpoint:NAME@PROCESS"`).
 
-A target can also be part of a backend, which is a service that the incident depends on. The backend `kv` consists of
-the servers `kv1`, `kv2` and so on, and the role `kv.leader` means the server that is the leader when the fault starts.
+A target can also be part of a backend. The role `kv.leader` means the server that is the leader when the fault starts.
 
 Some attributes of `Fault` have a different key in TOML. For example, "do (key `type`)" below means that a spec writes
 `type` for the attribute `do`. Older keys, such as `do` and the `ms` in `name="ms"`, are still accepted (see

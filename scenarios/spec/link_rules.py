@@ -56,7 +56,7 @@ class ActiveNetworkFault(msgspec.Struct, frozen=True):
     Attributes:
         fault_index: The fault's index in the run (`FaultStep.index`).
         fault_type: The fault type, such as "loss".
-        delay_ms, jitter_ms: The added latency, already multiplied by the factor that scales all durations in the run.
+        delay_ms, jitter_ms: The added latency, already multiplied by the time scale.
         percent: The percentage of messages that are lost.
     """
 

@@ -7,9 +7,9 @@ in either direction. For example, this table puts a proxy between the worker w1 
     src = "w1"
     dst = "redis"
 
-`dst` may name a backend, which is a group of servers: `kv` stands for `kv1`, `kv2` and so on. Connections between the
-servers of one backend need no table. faultline's own (*built-in*) servers apply faults themselves, and each server of
-a real etcd gets a proxy automatically.
+`dst` may name a backend: `kv` stands for `kv1`, `kv2` and so on. Connections between the servers of one backend need no
+table. faultline's own (*built-in*) servers apply faults themselves, and each server of a real etcd gets a proxy
+automatically.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """`IncidentSpec`, the parsed form of `incident.toml`, and the tables that have no module of their own.
 
 A spec describes how to reproduce one failure: the processes to start, the faults to inject, and the settings that make
-the difference. For example, the setting `fencing` may be "off" in the incident's broken variant, which fails, and "on"
-in its fixed variant, which does not. The two variants differ only in their settings.
+the difference. The two variants differ only in their settings.
 
 Spec authors use an attribute's name as its TOML key, unless the docstring gives another key, as in "is_live (key
 `live`)". If a field's `name=` differs from that key, it is an older spelling that is still accepted (see

@@ -3,10 +3,8 @@
 A trigger says when to inject a fault or start a process. `failpoint:pay.before_charge@w1` fires when the process `w1`
 reaches that named place in its code. `trace:lock.acquired@w1` fires when `w1` reports that event.
 
-The `key` parameter of the error functions is the location in the spec that the message cites.
-
 A duration is a number of milliseconds (`900`), a setting whose name ends in `_ms` (`ttl_ms`), or such a setting times a
-number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale, a factor that slows the whole run down.
+number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Works out the settings of an incident run, and the parts of the spec that they enable.
 
-The *spec* defines an incident, including its processes, the network links between them, and two presets of settings:
-the *broken variant* and the *fixed variant*. A run starts from one of these. The user may override settings, as in
-`--set fencing=on`.
+A run starts from the settings of a variant. The user may override settings, as in `--set fencing=on`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The syntax with which an incident spec selects records and tests their fields.
 
-A record is a JSON line that a process writes during a run. A *source* selects records, and is written
-`FOLDER[/PROCESS]:KIND`. For example, `ledger/payd:charged` selects the records of kind `charged` in the file
-`ledger/payd.jsonl`. Without a process, as in `trace:lock.acquired`, a source covers the files of all processes.
+A source is written `FOLDER[/PROCESS]:KIND`. For example, `ledger/payd:charged` selects the records of kind `charged` in
+the file `ledger/payd.jsonl`. Without a process, as in `trace:lock.acquired`, a source covers the files of all
+processes.
 
 FOLDER is one of the three directories to which a run writes its records: `ledger`, `history` or `trace`.
 """

@@ -1,7 +1,7 @@
 """The `[view]` and `[window]` tables of an incident spec: how the dashboard displays a run of the incident.
 
-The dashboard builds its display from records, the JSON lines that the run's processes write. This view is a table with
-one row per order, and a column that counts the order's charges and turns red at the second one:
+This view is a table with one row per order, and a column that counts the order's charges and turns red at the second
+one:
 
     [view]
     title = "orders"
@@ -124,7 +124,6 @@ class View(_ViewTable, frozen=True):
         rows: The record field that identifies a row, such as "order".
         workload: The field that holds the row's ID in each item of the workload, such as
             each order to place. If set, the table shows these rows before any of them has a record.
-        column: The columns of the table.
         counter: Single values below the table. Each is computed like a column, but over all rows.
         curve: Charts below the table.
         note: A legend, shown at the bottom if there is room.

@@ -3,7 +3,7 @@
 A *selector* picks records by their source and by field values (`where`). There are two kinds of column:
 
 - A simple column acts as a single selector. For example, "charges" counts the records of the source
-  `ledger/payd:charged`, which are those of kind `charged` in the file `ledger/payd.jsonl`.
+  `ledger/payd:charged`.
 - A column with *stages* has several selectors, each with a text to show. For example, in the column "state", one
   record makes the table cell read "waiting", and a later record changes it to "holds the lock".
 

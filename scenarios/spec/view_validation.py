@@ -1,8 +1,4 @@
-"""Validates the `[view]` and `[window]` tables of an incident spec (`scenarios.spec.view`).
-
-`[view]` defines how the dashboard displays a run. `[window]` defines the period in which a process is vulnerable to a
-fault, such as while it holds a lock.
-"""
+"""Validates the `[view]` and `[window]` tables of an incident spec (`scenarios.spec.view`)."""
 
 from __future__ import annotations
 

@@ -1,11 +1,6 @@
 """Finds mistakes in a pack's `[drill]` table that only the records of real runs reveal.
 
-A *pack* is an incident that is not built in, and its `[drill]` table configures the on-call exercise. Validating the
-spec cannot show which kinds of record the processes write, or how much work the fixed variant completes.
-
-Processes write their records to three folders: `ledger`, `history` and `trace`. A *source* selects records. For
-example, `ledger/payd:charged` selects the `charged` records that the process `payd` wrote to `ledger`. The drill's
-alerts, metrics and evidence rules name the sources that they read.
+Validating the spec cannot show which kinds of record the processes write, or how much work the fixed variant completes.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Checks whether runs had the verdicts that their incident predicts.
 
-- `faultline pair` runs an incident twice with one seed: with its bug (the *broken variant*) and with the fix (the
-  *fixed variant*). The broken run must fail, and the fixed run must pass.
-- `faultline meta` reruns the incident with other settings. A *metamorphic case* is one such change of settings,
-  together with its expected verdict.
+- `faultline pair` runs an incident twice with one seed: once per variant. The broken run must fail, and the fixed run
+  must pass.
+- `faultline meta` reruns the incident with the settings of each metamorphic case.
 
 A field's `name=` is its key in JSON output.
 """
@@ -45,7 +44,6 @@ class CaseResult(msgspec.Struct, frozen=True):
     """One metamorphic case and its run.
 
     Attributes:
-        expect: The expected verdict.
         min_violations: The expected minimum number of violations.
         as_expected: Whether the run met both expectations.
     """

@@ -1,7 +1,7 @@
 """Describes one incident: as text or JSON for `faultline show`, and as sections for the dashboard.
 
-An implemented incident is described from its spec. An unimplemented incident has only its original report, the written
-account of the failure (`scenarios.original_reports`).
+An implemented incident is described from its spec. An unimplemented incident has only its original report
+(`scenarios.original_reports`).
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ def format_incident_list(
 ) -> str:
     """Format the incidents, grouped by family of failure.
 
-    `latest_by_slug[slug][variant]` is the latest verdict of the broken or fixed variant of the incident named `slug`.
+    `latest_by_slug[slug][variant]` is the latest verdict of that variant.
     """
     lines: list[str] = []
     family = ""

@@ -1,7 +1,7 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
-The command shows which settings fix an incident. An incident has two predefined configurations, or *variants*: broken
-and fixed. The command runs both, and then the broken variant with one setting changed at a time.
+The command shows which settings fix an incident. It runs both variants, and then the broken variant with one setting
+changed at a time.
 
 If `[matrix]` in the incident's spec names two settings, the command also runs every combination of their values, and
 shows those results in a `CrossTable`. Two values *conflict* if the spec does not allow them together.

@@ -1,7 +1,7 @@
 """Computes metric expressions from the records of an incident run, and decides when the spec's alert rules fire.
 
 For example, the expression `count ledger/payd:charged` counts the "charged" records in the ledger file of the process
-`payd`. The part `ledger/payd:charged`, which selects the records, is a *source*.
+`payd`.
 
 The evaluators receive records one at a time, so they also work during a run. To evaluate a finished run, its records
 are replayed in time order, and the rules are checked ten times a second.
@@ -35,7 +35,6 @@ class ExpressionEvaluator:
 
     Args:
         began_ns: The start of the workload.
-        scale: The run's time scale, the factor by which the incident's durations are multiplied.
     """
 
     def __init__(self, expression: str, began_ns: int, scale: float = 1.0) -> None:

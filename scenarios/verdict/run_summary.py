@@ -60,10 +60,7 @@ def format_pair(pair: PairResult) -> str:
 
 
 def format_cases(cases: Iterable[CaseResult]) -> str:
-    """Format the actual and expected verdict of each case.
-
-    A *case* reruns an incident with other settings, and states the verdict that it expects.
-    """
+    """Format the actual and expected verdict of each case."""
     lines = []
     for case in cases:
         expected = case.expect + (

@@ -1,7 +1,6 @@
 """Implements the functions of metric expressions (`scenarios.spec.expressions`), one record at a time.
 
-During a run, each process writes *records* (JSON lines) to its own file in folders such as `ledger` and `history`. A
-*source*, written `FOLDER/PROCESS:KIND`, selects records. A `Term` is one function with its arguments. For example,
+A `Term` is one function with its arguments. For example,
 
     lacking ledger/shop:placed by order in ledger/payd:charged
 

@@ -1,7 +1,7 @@
 """Computes, stores and verifies the verdict of an incident run, and finds earlier runs by their verdicts.
 
-After a run, the incident's checker (the oracle) searches the run's record files for violations, such as an order that
-was charged twice. The first of these cases that applies gives the verdict:
+After a run, the oracle searches the run's record files for violations, such as an order that was charged twice. The
+first of these cases that applies gives the verdict:
 1. ERROR: the run could not be completed, or its records are damaged.
 2. VACUOUS (inconclusive): the run did not exercise the failure.
 3. FAIL: there are more violations than the incident allows.
@@ -10,8 +10,6 @@ was charged twice. The first of these cases that applies gives the verdict:
 
 The verdict is stored in `verdict.json`, together with the SHA-256 of every record file. Later, `verify` can detect a
 modified file and recompute the verdict from the files.
-
-An incident is identified by its `slug`, such as "2pc-in-doubt". It runs in one of two *variants*: broken or fixed.
 """
 
 from __future__ import annotations
@@ -49,8 +47,6 @@ VERDICT_FILE = "verdict.json"
 
 
 class VerdictFile(msgspec.Struct, frozen=True):
-    """The contents of `verdict.json`."""
-
     outcome: Outcome
     files: dict[str, str]  # path below the run directory -> SHA-256
 
@@ -212,7 +208,7 @@ def _verify_run_dir(run_dir: Path, slug: str) -> Outcome:
 
 
 def _first_record_error(run_dir: Path) -> str:
-    """Return the first error in the run's parameters or ledgers (hash-chained record files), or "" if none."""
+    """Return the first error in the run's parameters or ledgers, or "" if none."""
     records = Records(run_dir)
     try:
         records.params()

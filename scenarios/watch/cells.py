@@ -1,7 +1,5 @@
 """Computes and formats the value of one table cell or counter in the live view of an incident run.
 
-A *counter* is a single value for a whole incident run. A *record* is a JSON line that one of the run's processes wrote.
-
 The incident spec fills a cell in one of two ways (`scenarios.spec.view`):
 - A `Column` aggregates the matching records, for example by counting them.
 - A column with `ColumnStage`s, such as "sent" and "paid", shows the stage that was reached last.

@@ -68,7 +68,6 @@ class RunSession:
 
     @property
     def pid(self) -> int:
-        """The runner's pid."""
         return self._process.pid
 
     def submit(self, text: str) -> int:

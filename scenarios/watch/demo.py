@@ -1,8 +1,6 @@
 """Computes what the demo screen shows for a run: the headline number and the current caption.
 
-The headline number is the impact shown in large digits, such as the number of customers charged twice. The spec's
-`[demo]` table defines this number and lists the captions. Each caption has a trigger, the event after which the caption
-is shown (see `scenarios.spec.demo`).
+The spec's `[demo]` table defines both (see `scenarios.spec.demo`).
 
 Invariants:
 - The number and the caption depend on the run's records, settings and verdict, never on whether the broken or the

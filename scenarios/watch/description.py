@@ -1,4 +1,4 @@
-"""Builds the updates (the `RunUpdate` types in `scenarios.watch.messages`) from which a UI displays an incident run.
+"""Builds the updates from which a UI displays an incident run.
 
 `describe_run` builds the first update of every run. `load_updates` rebuilds all updates of a finished run from its
 directory, so that the UI can show it like a live one.

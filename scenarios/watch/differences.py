@@ -1,11 +1,6 @@
-"""Compares an incident's broken run (with the bug) and fixed run (with the fix), and reports what the fix changed.
+"""Compares an incident's broken run and fixed run, and reports what the fix changed.
 
-Besides its settings and violations, each run has the values that the incident spec defines for display:
-- A *table*, for example with one row per order and a column "charges".
-- *Counters*: single values for the whole run. A counter is a number, or a text such as "12 s to converge".
-
-Each value has a *rating*: bad, neutral or good. An example result: with `fencing` off → on, violations went 10 → 0, and
-the charges of ten orders went 2 (bad) → 1.
+An example result: with `fencing` off → on, violations went 10 → 0, and the charges of ten orders went 2 (bad) → 1.
 
 In JSON output, some fields keep an older key, which `name=` gives.
 """

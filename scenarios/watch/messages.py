@@ -1,8 +1,7 @@
 """The messages between an incident run and an attached UI, over a Unix socket in the run's private directory.
 
-The run sends *updates*: a `RunDescription` first and `RunFinished` last. In between, it sends its current time and its
-*records*, the JSON lines that it writes to its log files. The UI sends commands, such as "pause w1", and each gets a
-`CommandResponse`.
+The run sends updates: a `RunDescription` first and `RunFinished` last. In between, it sends its current time and its
+records. The UI sends commands, such as "pause w1", and each gets a `CommandResponse`.
 
 Invariants:
 - Every event of a run reaches the UI as a record, so a finished run can be viewed like a live one.
@@ -54,7 +53,6 @@ class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
     """A fault in the incident spec.
 
     Attributes:
-        fault_type: The fault type, such as "pause".
         trigger: The trigger or the start time, as text.
         reason: The real-world event that the fault represents.
         is_enabled: False if the run's settings disable the fault.
@@ -71,16 +69,13 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
     """The first update, which describes the run.
 
     Attributes:
-        slug: The incident's name.
-        variant: The named set of settings that the run starts from, such as "broken".
         settings: The settings at the start of the run.
-        scale: The factor by which all of the run's timers are stretched.
         duration_s: The workload's time limit.
         live_settings: The settings that can change during the run, with their allowed values.
         view_spec: The table, counters and curves that the UI shows.
         window: The period in which a fault causes violations, if the spec defines one.
         initial_row_ids: The table rows that exist before their first record, such as order IDs.
-        failpoints: The places in the code at which the user may inject a fault, such as "pay.before_charge@w1".
+        failpoints: The failpoints at which the user may inject a fault, such as "pay.before_charge@w1".
         uses_full_duration: Whether the workload runs until the time limit, rather than doing a fixed amount of work.
     """
 

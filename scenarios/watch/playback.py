@@ -1,9 +1,5 @@
 """Replays a finished incident run in time order, so that the UI can show the run as it unfolded.
 
-The UI builds its state (`RunView`) from *updates* (`RunUpdate`). Most updates carry *records*, the timestamped JSON
-lines that the run's processes wrote to their files. The others hold the run's description, its current time and its
-result.
-
 Invariant: a complete replay produces the same `RunView` as watching the run live.
 """
 

@@ -1,7 +1,7 @@
 """Rates the values of an incident run as good, neutral or bad.
 
-A value is a table cell or a *counter*, a single value for the whole run. The incident spec gives each column and
-counter conditions such as `bad = "> 1"`. Ratings only highlight values in the dashboard, and never decide the verdict.
+The incident spec gives each column and counter conditions such as `bad = "> 1"`. Ratings only highlight values in the
+dashboard, and never decide the verdict.
 """
 
 from __future__ import annotations

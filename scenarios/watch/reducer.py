@@ -1,9 +1,9 @@
 """Builds the dashboard's snapshot of an incident run (`RunView`) from the updates that the run sends.
 
-Most updates carry a batch of *records*, the JSON lines of one of the run's files. There are two groups of files:
+Most updates carry a batch of records from one of the run's files. There are two groups of files:
 - *Runner records* (`phases.jsonl`, `supervisor.jsonl`, `faults.jsonl`) update the run's phase, processes and faults.
-- *Workload records* update the dashboard's table, counters, charts and timeline. They come from `ledger/` (a service's
-  actions), `history/` (a client's requests) and `trace/` (a process's internal events).
+- *Workload records* update the dashboard's table, counters, charts and timeline. They come from `ledger/`, `history/`
+  and `trace/`.
 
 Records are not validated here. They are validated when the verdict is computed.
 """

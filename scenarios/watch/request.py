@@ -1,4 +1,4 @@
-"""The startup handshake between the UI process and a runner, the child process that runs one incident.
+"""The startup handshake between the UI process and a runner.
 
 The runner reads a `RunRequest` from standard input, and writes `Accepted` or `Refused` to standard output.
 
@@ -23,7 +23,6 @@ class RunOptions(msgspec.Struct, frozen=True):
         variant: The preset of settings to start from. "broken" reproduces the incident.
         settings: Overrides of the variant's settings, as `SETTING=VALUE`.
         seed: None to choose a random seed.
-        scale: The time scale, which multiplies all of the incident's durations.
         backends: The URLs of external servers, by backend name.
         without: The parts to omit: "faults", "workload" or both. Tests use it to verify that such a run does not pass.
         waits_for_go: Whether to delay the workload and the faults until an attached client sends `GO`.

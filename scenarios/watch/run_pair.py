@@ -1,4 +1,4 @@
-"""Pairs an incident's *broken* run (with the bug) and *fixed* run (with the fix), to compare their values."""
+"""Pairs an incident's broken run and fixed run, to compare their values."""
 
 from __future__ import annotations
 

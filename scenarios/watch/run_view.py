@@ -1,9 +1,7 @@
 """`RunView`: an immutable snapshot of an incident run, as the dashboard draws it.
 
-The run's processes write *records*, which are JSON lines, and `scenarios.watch.reducer` builds snapshots from them. The
-incident spec defines what a snapshot shows: a table (for example with one row per order), counters (single values for
-the whole run) and curves (values over time). The spec can also *rate* a value as good or bad, for example with
-`bad = "> 1"`. The dashboard's timeline shows a *mark* at the time of each notable record.
+`scenarios.watch.reducer` builds the snapshots. The dashboard's timeline shows a *mark* at the time of each notable
+record.
 
 Invariants:
 - The same records produce the same snapshot, however their files are interleaved.
@@ -61,8 +59,6 @@ class CellRef(NamedTuple):
 
 
 class Sample(msgspec.Struct, frozen=True):
-    """One point of a curve."""
-
     value: float
     at_ns: int
 
@@ -105,7 +101,6 @@ class ObservedFault(msgspec.Struct, frozen=True):
 
     Attributes:
         step: Its index among the faults that the spec plans, or -1 for a manual fault (one that the user injected).
-        fault_type: The fault type, such as "pause".
         trigger: What started it. This is "time" for a timed fault and "hand" for a manual fault. Otherwise it is an
             event, such as "trace:lock.acquired@w1" (process w1 reported `lock.acquired`).
         started_ns: When it took effect.
@@ -219,7 +214,6 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def workload_elapsed_s(self) -> float:
-        """The elapsed time of the workload."""
         return max(0, (self.ended_ns or self.now_ns) - self.workload_start_ns) / 1e9 if self.workload_start_ns else 0.0
 
     @property

@@ -1,7 +1,7 @@
 """The Unix socket server through which clients, such as the dashboard, attach to a running incident.
 
-The run writes its records (logs and histories) to files. The server streams these files to each client from the first
-line, and executes the client's commands, such as `pause w1`.
+The run writes its records to files. The server streams these files to each client from the first line, and executes the
+client's commands, such as `pause w1`.
 
 Invariants:
 - Unsent records stay in the files and are not queued in memory, so a slow client costs the run no memory.
@@ -44,7 +44,7 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
         records_dir: The directory of the record files.
         description: The first message to each client.
         execute: Executes a command line and returns the response text, or raises `UsageError`.
-        frozen_ns: Returns how long the whole run has been frozen (suspended), or 0 if it is not frozen now.
+        frozen_ns: Returns how long the whole run has been frozen, or 0 if it is not frozen now.
     """
 
     def __init__(

@@ -1,10 +1,8 @@
 """Applies new records to the table and counters that the dashboard shows while an incident runs.
 
-A `RunView` is an immutable *snapshot* of what the dashboard shows, so each batch of records produces a new one.
-
-A *record* is a JSON line that one of the run's processes wrote, and a *counter* is a single value for the whole run.
-For example, a "charged" record adds 1 to the "charges" cell in its order's row, and to the counter of all charges. A
-record that updates a cell or a counter may also get a mark on the dashboard's timeline.
+A snapshot is immutable, so each batch of records produces a new one. For example, a "charged" record adds 1 to the
+"charges" cell in its order's row, and to the counter of all charges. A record that updates a cell or a counter may also
+get a mark on the dashboard's timeline.
 """
 
 from __future__ import annotations

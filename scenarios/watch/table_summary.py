@@ -1,8 +1,6 @@
 """Reduces the tables of a broken and a fixed run to a few summary rows, such as "ten orders: charges 2 → 1".
 
-An incident is run twice, with its bug (broken) and with the fix. Each run fills a table, for example with one row per
-order and a column that counts its charges. Each table cell has a *rating*: bad, neutral or good. A cell *improved* if
-its rating is better in the fixed run. The summary is built in four steps:
+A cell *improved* if its rating is better in the fixed run. The summary is built in four steps:
 1. Keep the columns in which some cell improved and none got worse.
 2. Keep the table rows that improved in one of those columns.
 3. Merge the table rows that have the same ratings and numbers into one `SummaryRow`.

@@ -1,7 +1,5 @@
 """Follows an incident run's growing record files for display, and returns each complete line once, in file order.
 
-A *record file* is a JSON Lines file in which the run logs what happens, such as `faults.jsonl`.
-
 Invariants:
 - Lines are read from disk only on request and are never buffered, so a slow caller uses no extra memory.
 - Records are not validated here. A line that is not a JSON object is returned as `{}`. The error is reported later,

@@ -1,8 +1,7 @@
 """Tracks the *vulnerable window* of an incident run: the period in which a fault causes violations.
 
-For example, pausing worker w1 causes a duplicate charge only while w1 holds the lock. The run's processes log
-*records*, and the incident's spec (its TOML file) says which kinds of record open and close the window. The window can
-open many times in one run.
+For example, pausing worker w1 causes a duplicate charge only while w1 holds the lock. The incident's spec says which
+kinds of record open and close the window. The window can open many times in one run.
 """
 
 from __future__ import annotations
