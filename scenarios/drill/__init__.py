@@ -7,6 +7,12 @@ The service runs its workload repeatedly, and each run is a *batch*. A typical d
 3. The trainee diagnoses the root cause, *pins* log lines as evidence, and changes settings to mitigate the incident.
 4. Batches 6 and 7 are *clean*: they have no violations and serve enough requests. The service has recovered.
 
+Other terms:
+- *Unmitigated* batch: an affected batch that ran without any of the trainee's changes.
+- *Release*: a setting change that the drill makes itself, to simulate a deployment by another team.
+- *Detail*: the answer to a question that only the logs can settle, such as "w1" for "Which worker was paused?".
+- *Target time*: the time within which the trainee should complete a response, such as acknowledging the page.
+
 `engine` plans and runs the drill, `trainee` handles the trainee's commands, `scoring` grades the drill and `report`
 explains it. `lab` is the drill on a Raft cluster, which has no incident.
 

@@ -1,7 +1,6 @@
 """Stores what each setting change does to an incident, as measured by `faultline matrix SLUG --save`.
 
-A *variant* is a set of settings: the broken variant reproduces the incident, and the fixed variant prevents it. The
-command runs the broken variant once as it is (the *unmitigated* run). That run is repeated with each change that a
+The command runs the broken variant once as it is (the *unmitigated* run). That run is repeated with each change that a
 trainee can make in an on-call drill, such as `fencing=on`. The debrief after a drill uses the results to explain the
 trainee's changes.
 

@@ -1,7 +1,4 @@
-"""The records of a trainee's actions in an on-call drill, such as a diagnosis or a restart, and queries over them.
-
-In most drills, the trainee repairs a service. In the *lab drill*, the trainee looks for a fault in a Raft cluster.
-"""
+"""The records of a trainee's actions in an on-call drill, such as a diagnosis or a restart, and queries over them."""
 
 from __future__ import annotations
 
@@ -77,10 +74,10 @@ def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
 
 
 def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
-    """Return the `pin` actions, which mark evidence, that were not undone. The oldest comes first.
+    """Return the `pin` actions that were not undone. The oldest comes first.
 
     Each key is the name of a log file, or `BATCH:FILE:LINE` for a single line. For example, `4:ledger/payd:12` is line
-    12 of the file `ledger/payd` in batch 4, the fourth run of the service's workload.
+    12 of the file `ledger/payd` in batch 4.
     """
     pins: dict[str, ActionRecord] = {}
     for record in actions:

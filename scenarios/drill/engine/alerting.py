@@ -1,7 +1,7 @@
 """Pages a drill's trainee when one of the incident's alert rules fires, such as a rule on the error rate.
 
-The service's workload runs repeatedly, and each run is a batch. The batches before the incident supply the baseline
-that some rules compare with. In later batches, the rules are evaluated as the service writes its log records.
+The batches before the incident supply the baseline that some rules compare with. In later batches, the rules are
+evaluated as the service writes its log records.
 
 Metrics start from zero in each batch, but the state of an alert carries over. An alert clears only after a whole batch
 in which it did not fire.
@@ -46,8 +46,6 @@ def list_alerts(
 
 class AlertMonitor:
     """Evaluates the alert rules during each batch, and calls `on_alert` for each alert that fires.
-
-    `scale` is the run's time scale: the factor by which the durations in `spec` are multiplied.
 
     For each batch, call:
 

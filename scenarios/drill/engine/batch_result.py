@@ -1,4 +1,4 @@
-"""The result of a batch, which is one run of the service's workload in a drill."""
+"""The result of a batch in a drill."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     """The result of a completed batch. Times are seconds since the drill started.
 
     Attributes:
-        affected: Whether the incident affected the batch. False for a baseline batch, which shows the healthy service.
+        affected: Whether the incident affected the batch.
         settings: The settings that the batch ran with.
         evidence_files: Prefixes of the log files that show the root cause.
         served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.

@@ -1,6 +1,6 @@
 """Converts the batches of a drill session to the form in which the trainee sees them.
 
-A batch is one run of the service's workload. The trainee sees its number, its `BatchState`, and its logs and metrics.
+The trainee sees a batch's number, its `BatchState`, and its logs and metrics.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Builds the change log that a drill's trainee can consult to see what was recently changed in the service.
 
-It lists the trainee's mitigations and restarts, as well as releases. A *release* is a setting change that the trainee
-did not make.
-Releases are found by comparing the settings of consecutive batches (runs of the service's workload).
+It lists the trainee's mitigations and restarts, as well as releases. Releases are found by comparing the settings of
+consecutive batches.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
 
 A checkpoint is a file with the state of the drill so far. An interrupted drill stays resumable for a few minutes
-(`resumable.list_resumable`). After that, the drill history lists it as unfinished, with the batches (runs of the
-service's workload) that it completed.
+(`resumable.list_resumable`). After that, the drill history lists it as unfinished, with the batches that it completed.
 
 Invariants:
 - A drill that ends normally, or that the trainee quits, leaves no checkpoint.

@@ -1,10 +1,9 @@
 """The interface between an on-call drill and the service that the trainee operates during the drill.
 
-A drill consists of batches: periods of the service's workload that are scored separately. `IncidentDriver` runs a
-catalog incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed time per batch.
+`IncidentDriver` runs a catalog incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed
+time per batch.
 
-The score compares each batch with an *unmitigated* batch: one that ran during the incident without any of the trainee's
-changes.
+The score compares each batch with an unmitigated batch.
 
 Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """

@@ -1,9 +1,9 @@
 """Builds the spec, plan and session (`DrillSession`) of an on-call drill.
 
-There are two kinds of drill: an incident from the catalog, and the lab drill, a fault in a five-node Raft cluster.
+There are two kinds of drill: an incident from the catalog, and the lab drill.
 
-The *spec* describes the incident. The *plan* holds the choices made for one seed, such as the candidate root causes
-that the trainee sees. The *session* runs the drill.
+The *plan* holds the choices made for one seed, such as the candidate root causes that the trainee sees. The *session*
+runs the drill.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
 
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
-    """Plan a drill at the difficulty `level`. `batches` limits the runs of the workload; 0 uses the level's default."""
+    """Plan a drill at the difficulty `level`. `batches` limits the number of batches; 0 uses the level's default."""
     if spec.slug == LAB:
         return plan_lab_drill(seed, level, batches)
     measured = read_shipped(spec.slug)
@@ -73,7 +73,6 @@ def create_session(
     Args:
         script: The trainee's scripted actions, if any.
         runs: The directory under which each run of the incident keeps its files.
-        scale: The time scale, by which all durations are multiplied.
         backends: The URLs of external servers, by backend name.
         blind: Whether the incident's name is hidden from the trainee.
     """

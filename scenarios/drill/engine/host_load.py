@@ -1,8 +1,4 @@
-"""Decides whether this machine was too overloaded to score a batch of an on-call drill.
-
-A drill runs a service's workload repeatedly while a trainee mitigates an incident. Each such run is a *batch*. A drill
-can multiply all its durations by a *scale*, so that a slow machine keeps up.
-"""
+"""Decides whether this machine was too overloaded to score a batch of an on-call drill."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Runs the service during a drill of an incident, such as `stale-lock-holder`, and applies changes to the service.
 
-A drill is a sequence of *batches*. In each batch, the driver starts the service, runs its workload once, and collects
-the verdict of the incident's checker. The service is healthy in the first batches, the *baseline* batches. The
-incident's failure is present in the remaining ones, the *affected* batches.
+In each batch, the driver starts the service, runs its workload once, and collects the verdict of the incident's
+checker.
 
 The trainee can change settings and restart processes, and an instructor can inject faults. A setting change applies
 from the next batch, or at once if the spec marks the setting as live.
@@ -55,7 +54,6 @@ class IncidentDriver:
 
     Args:
         runs: The directory under which each batch writes its files.
-        scale: The time scale, a factor that multiplies all of the incident's durations.
         backends: The URLs of external servers to use, by backend name.
         journal: Records the drill's actions and batch results.
         monitor: Evaluates the drill's alerts on the records of each batch.
@@ -177,7 +175,7 @@ class IncidentDriver:
                 self._journal.announce(f"batch {batch.number}: {problem}")
 
     def _report_pack_error(self, outcome: Outcome) -> None:
-        """Report that a pack (a third-party incident) failed to run. End the drill if the trainee has not acted yet."""
+        """Report that a pack failed to run. End the drill if the trainee has not acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
         if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
             message = (

@@ -23,7 +23,7 @@ _SOCKET_NAME_TEMPLATE: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{ba
 
 
 class Invitation(msgspec.Struct, frozen=True):
-    """The offered drill. `level` is its difficulty. `batches` limits the runs of the workload; 0 uses the default."""
+    """The offered drill. `level` is its difficulty. `batches` limits the number of batches; 0 uses the default."""
 
     seed: int
     level: int

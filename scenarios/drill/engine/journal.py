@@ -1,9 +1,5 @@
 """The shared state of a running drill: its clock, the current batch and everything that has happened so far.
 
-In a drill, a trainee responds to an incident in a running service. A *batch* is one run of the service's workload. A
-batch is *affected* if it ran after the incident started, and *clean* if it had no violations and served enough
-requests.
-
 The session, the `Driver` that runs the batches, and the `Console` that performs the trainee's actions all use the same
 `Journal`.
 """

@@ -1,10 +1,9 @@
 """Defines `DrillLog`, the record of a drill from which its score is computed.
 
-The log holds the result of each batch (one run of the service's workload), the alerts, the trainee's actions, and the
-remarks and pauses of an instructor, if there was one.
+The log holds the result of each batch, the alerts, the trainee's actions, and the remarks and pauses of an instructor,
+if there was one.
 
-A batch's result counts *violations*, such as duplicate charges. The result can be *invalid*, for example because the
-machine was overloaded.
+A batch's result can be *invalid*, for example because the machine was overloaded.
 """
 
 from __future__ import annotations
@@ -64,7 +63,7 @@ class Rubric(msgspec.Struct, frozen=True):
 
     Attributes:
         ack_target_s, recovery_target_s: The incident's target times, before `DrillLog.target_multiplier` is applied.
-        detail_question: A question that only the logs can answer, such as "Which worker was paused?"; "" for none.
+        detail_question: The question that asks for the detail; "" for none.
         fixes: The known sets of changes that fix the incident.
         helpful: The changes that are known to reduce the impact, belong to a fix or complete a post-mortem action item.
         harmful: The changes that were measured to increase the impact when made alone.
@@ -84,11 +83,9 @@ class DrillLog(msgspec.Struct, frozen=True):
     """Everything that a drill is scored on. Times are seconds since the drill started.
 
     Attributes:
-        actions: The trainee's actions.
         unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
         target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
             for the speed at which the drill ran.
-        rules_version: The version of the scoring rules.
         rubric: Used only by version 2 of the scoring rules.
         pauses: The periods that do not count towards any response time.
         is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill

@@ -1,10 +1,9 @@
 """Plans an on-call drill. The same incident spec, seed and difficulty level always give the same plan.
 
-A drill consists of batches, which are runs of the service's workload. For example, batches 1 to 3 are healthy baseline
-batches, and the incident affects every batch from 4 on. The incident never ends by itself.
+For example, batches 1 to 3 are healthy baseline batches, and the incident affects every batch from 4 on. The incident
+never ends by itself.
 
-The plan also holds the candidate root causes and the *releases*. A release is a simulated deployment that changes one
-setting. It is a *trigger* if it causes the incident, and a *decoy* if it is a harmless distraction.
+The plan also holds the candidate root causes and the releases.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ class Level(msgspec.Struct, frozen=True):
         batch_interval_s: The interval between batch starts.
         max_batches: The default maximum number of batches.
         choice_count: The number of candidate root causes.
-        target_multiplier: Scales the spec's target times, within which the trainee should acknowledge and mitigate.
+        target_multiplier: Scales the spec's target times.
         max_decoys: The maximum number of decoys.
     """
 
@@ -46,7 +45,7 @@ LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level
 
 
 class Batch(msgspec.Struct, frozen=True):
-    """A planned batch. `affected` is true if the incident affects it, and false for a baseline batch."""
+    """A planned batch."""
 
     number: int  # from 1
     seed: int

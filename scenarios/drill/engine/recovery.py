@@ -1,7 +1,6 @@
 """Decides whether the service in an on-call drill has recovered.
 
-A drill runs the service's workload repeatedly, and each run is a *batch*. A batch is *clean* if it had no violations
-and completed enough work. The service has recovered if its last `RECOVERY_BATCHES` batches were clean.
+The service has recovered if its last `RECOVERY_BATCHES` batches were clean.
 
 `affected_batches` are the batches since the incident began, oldest first.
 """

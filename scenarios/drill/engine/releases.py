@@ -1,7 +1,6 @@
-"""Plans a drill's releases: setting changes that simulate deployments by other teams.
+"""Plans a drill's releases.
 
-An incident's spec has two sets of setting values: the *broken variant*, which fails, and the *fixed variant*. There are
-two kinds of release:
+There are two kinds of release:
 
 - A *trigger* causes the incident. It changes a setting from its fixed value to its broken value. If an injected fault
   causes the incident, there is no trigger.
@@ -25,7 +24,7 @@ _STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.b
 
 
 class Decoy(msgspec.Struct, frozen=True):
-    """A harmless release that applies from the batch (workload run) with the number `batch` onwards."""
+    """A harmless release that applies from the batch with the number `batch` onwards."""
 
     batch: int
     change: SettingChange = msgspec.field(name="setting")

@@ -1,8 +1,7 @@
 """Finds the drills that are still running or can be resumed, by reading their checkpoints.
 
-A checkpoint is a file with the saved state of an unfinished drill. `checkpoints` writes these files,
-and takes one over to resume its drill. A `folder` parameter is the directory of the checkpoints.
-Where a field has `name=`, that name is its key in the file.
+`checkpoints` writes these files, and takes one over to resume its drill. A `folder` parameter is the directory of the
+checkpoints. Where a field has `name=`, that name is its key in the file.
 """
 
 from __future__ import annotations

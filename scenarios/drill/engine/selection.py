@@ -3,8 +3,6 @@
 The choice follows the spaced repetition schedule in `report.practice`: an incident is due again some days
 after its last drill.
 
-A family is a group of incidents on one topic, such as convergence (`family` in the incident spec).
-
 Invariant: without a drill history, the seed alone determines the incident. An instructor can therefore give several
 trainees the same drill by sharing a seed, without revealing the incident's name. Installing additional incidents does
 not change the selection (see `SEEDED_SLUGS`).

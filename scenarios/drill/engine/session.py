@@ -1,9 +1,8 @@
 """Runs an on-call drill from start to end. User interfaces observe and control the drill through `DrillSession`.
 
-The session runs the service's workload repeatedly, and each run is a *batch*. Meanwhile, it accepts the trainee's
-actions, such as `mitigate fencing on`, from a user interface or a script. A `Driver` runs the service, a `Console`
-performs the actions, and a `Journal` records what happens. The result is a `DrillLog`, a snapshot of the journal that
-is scored and saved.
+While the batches run, the session accepts the trainee's actions, such as `mitigate fencing on`, from a user interface
+or a script. A `Driver` runs the service, a `Console` performs the actions, and a `Journal` records what happens. The
+result is a `DrillLog`, a snapshot of the journal that is scored and saved.
 
 The score needs one batch that shows the incident without any mitigation. If the trainee acts too early for that, the
 session runs an extra batch at the end, the *unmitigated rerun*.
@@ -53,7 +52,6 @@ class DrillSession:
 
     Args:
         plan: The batches to run, and the root causes from which the trainee chooses.
-        scale: The factor by which all durations are multiplied.
         rubric: The incident's target times and known fixes, for the score.
 
     Attributes:
@@ -337,7 +335,7 @@ class DrillSession:
 
     @property
     def detail_question(self) -> str:
-        """The follow-up question to the root cause, such as which node or key was affected; "" if there is none."""
+        """The question that asks for the detail; "" if there is none."""
         return self._rubric.detail_question
 
     @property
@@ -398,7 +396,7 @@ class DrillSession:
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """The changes to the service so far, by the trainee and by releases (simulated deployments by other teams)."""
+        """The changes to the service so far, by the trainee and by releases."""
         journal = self._journal
         running = None
         if journal.is_batch_running and journal.batch_began_monotonic_s:

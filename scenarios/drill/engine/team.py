@@ -62,8 +62,6 @@ class NotPermitted(UsageError):
 
 
 class Member(msgspec.Struct, frozen=True):
-    """A participant of a team drill."""
-
     name: str
     role: Role
 

@@ -1,7 +1,6 @@
 """Alert rules for the lab drill, based on node and client telemetry and never on the injected fault.
 
-In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. The baseline is the latency
-and throughput that were measured before the fault.
+The baseline is the latency and throughput that were measured before the fault.
 
 Invariant: a condition must persist before its alert fires, so that an ordinary election pages nobody.
 """
@@ -58,7 +57,6 @@ class LabAlert(msgspec.Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """Return the display name."""
         return ALERT_NAMES[self.kind]
 
 

@@ -1,4 +1,4 @@
-"""The menu of root causes in the lab drill, an exercise in which a trainee diagnoses a fault in a Raft cluster.
+"""The menu of root causes in the lab drill.
 
 Invariant: the texts are similar in length and detail and name no node, so that the menu does not reveal the answer.
 """

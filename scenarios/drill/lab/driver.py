@@ -1,4 +1,4 @@
-"""Runs the lab drill, an on-call exercise in which the trainee must find and end a fault in a live Raft cluster.
+"""Runs the lab drill.
 
 The driver injects one planned fault, such as a hung process on n3. The trainee can restart or replace a node, transfer
 the leadership, or send a simulated repair crew. The fault lasts until one of these ends it.

@@ -1,7 +1,7 @@
 """Defines the faults of the lab drill, and picks one from a seed.
 
-The *lab drill* is an on-call exercise on a five-node Raft cluster. A `Cause` is a type of failure, such as a stalled
-disk. A fault is a cause on particular nodes, such as a stalled disk on n2.
+A `Cause` is a type of failure, such as a stalled disk. A fault is a cause on particular nodes, such as a stalled disk
+on n2.
 
 Invariant: only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on
 one node is excluded, because Raft masks such a fault.

@@ -1,8 +1,8 @@
 """Rebuilds the root cause menu that earlier versions of faultline offered in the lab drill.
 
-In that drill, a trainee diagnoses a fault in a local Raft cluster. The former menu listed faults on specific nodes,
-such as `killed_n2`, instead of general causes, such as a crashed process. It is no longer displayed, but saved drills
-and drill scripts refer to its entries by id or by text. Do not change the ids or the texts.
+The former menu listed faults on specific nodes, such as `killed_n2`, instead of general causes, such as a crashed
+process. It is no longer displayed, but saved drills and drill scripts refer to its entries by id or by text. Do not
+change the ids or the texts.
 """
 
 from __future__ import annotations

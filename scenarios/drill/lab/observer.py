@@ -1,8 +1,5 @@
 """Converts cluster telemetry into what the trainee of a lab drill can observe: log lines, processes and metrics.
 
-A *lab drill* is an on-call drill on a Raft cluster with an injected fault. The drill is divided into periods of equal
-length, called *batches*, and each has its own observations.
-
 Invariant: injected faults are hidden, and so is what a real operator could not know, such as whether a failure
 detector's suspicion is correct.
 """

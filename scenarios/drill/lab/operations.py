@@ -1,7 +1,7 @@
 """The one-off operations that the trainee can run in the lab drill: repair, leadership transfer and node replacement.
 
-The *lab drill* is an on-call exercise on a local Raft cluster. The trainee's console can only change settings and
-restart processes, so each operation is offered as a setting. For example, the change `replace=n2` replaces the node n2.
+The trainee's console can only change settings and restart processes, so each operation is offered as a setting. For
+example, the change `replace=n2` replaces the node n2.
 """
 
 from __future__ import annotations

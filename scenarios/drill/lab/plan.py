@@ -1,4 +1,4 @@
-"""Plans the lab drill, in which the trainee diagnoses an undisclosed fault in a five-node Raft cluster.
+"""Plans the lab drill.
 
 Invariant: the same seed and level give the same plan.
 """
@@ -19,8 +19,7 @@ from scenarios.drill.lab.former_choices import pick_former_choices
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a lab drill at the difficulty `level`.
 
-    `batches` limits the number of batches, the periods of workload into which a drill is divided. 0 uses the level's
-    default.
+    `batches` limits the number of batches. 0 uses the level's default.
     """
     fault = pick_fault(seed)
     difficulty = LEVELS[level]

@@ -1,7 +1,6 @@
-"""Generates the incident spec of the *lab drill*, in which a trainee diagnoses a hidden fault in a Raft cluster.
+"""Generates the incident spec of the lab drill.
 
-A *spec* defines an incident, including its candidate root causes, hints and fixes. With a generated spec, scoring and
-the debrief can treat the lab drill like any other incident.
+With a generated spec, scoring and the debrief can treat the lab drill like any other incident.
 """
 
 from __future__ import annotations

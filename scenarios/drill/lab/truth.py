@@ -1,8 +1,5 @@
 """Builds the ground truth and the rubric against which a lab drill is scored.
 
-In a *lab drill*, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. The drill is divided into
-*batches* of a fixed duration.
-
 - Each batch has a `GroundTruth`: its customer impact, and its *evidence*, the log lines that show the fault.
 - The whole drill has one `Rubric`, which lists the operations that can fix the fault.
 """

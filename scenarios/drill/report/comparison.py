@@ -1,7 +1,6 @@
 """Compares the drill results of several people, and finds the weak areas of each person and of the whole group.
 
-A *drill* is a scored on-call exercise, which one person runs alone or several run as a team. Where a field has `name=`,
-that is its key in JSON.
+Where a field has `name=`, that is its key in JSON.
 
 Invariants:
 - An average never mixes drills that were scored under different versions of the scoring rules.

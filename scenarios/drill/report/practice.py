@@ -1,10 +1,7 @@
 """Schedules when each incident is due for practice again, based on the user's saved drills.
 
-A *drill* is an on-call exercise in which the user mitigates one incident. An incident's *slug* is its unique name, such
-as "double-refund".
-
 The schedule uses spaced repetition: each success lengthens the interval (`REVIEW_INTERVAL_DAYS`). Consecutive drills
-also alternate between families, the groups of incidents on one topic.
+also alternate between families.
 """
 
 from __future__ import annotations

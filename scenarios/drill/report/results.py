@@ -89,7 +89,7 @@ def _list_files(path: Path) -> list[Path]:
 
 
 def find_spec(drill: SavedDrill) -> IncidentSpec | None:
-    """Return the spec (the incident's definition) that was saved with a drill.
+    """Return the spec that was saved with a drill.
 
     Version 1 of the file format has no spec, so the installed incident's spec is used. Return None if that incident is
     not installed.

@@ -32,10 +32,9 @@ class SavedDrill(msgspec.Struct, frozen=True):
     """A drill as stored on disk.
 
     Attributes:
-        format: The version of the file format.
         at_s: When the drill ended, as Unix time.
         blind: Whether the incident's name was hidden from the trainee until the debrief.
-        ended: False if the drill was interrupted; `log` then holds only the completed batches (workload runs).
+        ended: False if the drill was interrupted; `log` then holds only the completed batches.
         trainee: The trainee's name; empty if none was given.
         spec: The incident spec at the time of the drill, so that reports need not load the incident. None in format 1.
         effects: How each setting change affected the incident, if that had been measured at the time of the drill.

@@ -1,10 +1,8 @@
 """Defines the ground truth of a drill: the facts against which the trainee's diagnosis and evidence are scored.
 
-A drill runs the service's workload repeatedly. Each run is a batch and has its own `GroundTruth`. The trainee sees none
-of it before the debrief.
+Each batch has its own `GroundTruth`. The trainee sees none of it before the debrief.
 
-Besides the root cause, a drill can ask for one fact that only the logs show, such as "Which worker was paused?". Each
-correct answer, such as "w1", is called a detail. `matches_detail` checks the trainee's free-text answer.
+`matches_detail` checks the trainee's free-text answer.
 """
 
 from __future__ import annotations

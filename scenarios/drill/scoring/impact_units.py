@@ -1,9 +1,5 @@
 """Counts and describes the customer impact of a drill, for example as "10 orders charged twice".
 
-A *drill* is an on-call exercise. It runs a service's workload repeatedly, and each run is a *batch*. The incident's
-*oracle* checks each batch for correctness violations. A batch is *clean* if it has no violations and completed enough
-of the expected work.
-
 An incident can define an *impact unit*, such as "orders charged twice". Otherwise, the impact is reported as a number
 of violations. Some units count an effect that is not a violation, such as delayed orders, so even a clean batch can
 have impact.
@@ -69,8 +65,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
         """Choose the unit in which to count the impact of `batches`, and return a meter for it.
 
-        Use the incident's impact unit only if every batch with violations has a count in that unit. `slug` is the
-        incident's name.
+        Use the incident's impact unit only if every batch with violations has a count in that unit.
         """
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []

@@ -1,8 +1,5 @@
 """Reads the faults that an incident's spec injected into a drill, and describes them for the post-mortem.
 
-A drill runs the incident's workload repeatedly, and each run is called a *batch*. The faults are read from the
-`Records` of one batch, the log files that it wrote.
-
 Manual faults (the instructor's injections and the trainee's restarts) are omitted: the drill's journal lists them.
 """
 

@@ -16,7 +16,6 @@ class Rating(Enum):
 
     @property
     def text(self) -> str:
-        """Describe the effect for display."""
         return _DISPLAY_TEXTS[self]
 
     @property

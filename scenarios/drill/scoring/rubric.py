@@ -1,8 +1,7 @@
 """Builds the `Rubric` with which an on-call drill is scored.
 
-A rubric holds what the scoring rules need to know about the incident: its target times, its known fixes, and which
-setting changes are helpful, harmful or neutral. It is built from the incident's spec and from `Effects`, the measured
-result of each setting change (see `scenarios.drill.effects`).
+A rubric is built from the incident's spec and from `Effects`, the measured result of each setting change (see
+`scenarios.drill.effects`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The graded result of a drill: its points, its response times and the reason for each lost point.
 
 The 100 points are divided into *parts*, such as diagnosis and recovery. `scenarios.drill.scoring.rules` awards them.
-A *target time* is the time within which the trainee should complete a response, such as acknowledging the page.
 """
 
 from __future__ import annotations
@@ -54,7 +53,7 @@ class ResponseTimes(msgspec.Struct, frozen=True):
 
 
 class CustomerImpact(msgspec.Struct, frozen=True):
-    """The customer impact of a drill, measured per batch (one run of the service's workload).
+    """The customer impact of a drill, measured per batch.
 
     Attributes:
         violations: The total number of violations, such as duplicate charges.
@@ -134,7 +133,7 @@ class AssessedChange(msgspec.Struct, frozen=True):
 
 
 class AssessedPin(msgspec.Struct, frozen=True):
-    """A log line or log file that the trainee marked as evidence (*pinned*).
+    """A log line or log file that the trainee pinned.
 
     Attributes:
         target: The file, or the line as `BATCH:FILE:LINE`, such as `4:ledger/payd:12`.
@@ -157,7 +156,7 @@ class Score(msgspec.Struct, frozen=True):
         hints: The number of requested hints; each deducts `HINT_COST` from the total.
         deductions: Every lost point; empty under version 1 of the scoring rules. The total is 100 minus their sum,
             rounded, and at least 0.
-        detail: The trainee's last answer to the detail question, such as "w1" for "Which worker was paused?".
+        detail: The trainee's last answer to the detail question.
         is_detail_correct: None if that question was not scored.
         correct_details: The accepted answers to that question.
         incomparable_reason: Why the score cannot be compared with those of other trainees; empty if it can.

@@ -2,8 +2,8 @@
 
 Invariants:
 - The score is a pure function of the log and, under version 1 only, of the target times in the incident's `DrillSpec`.
-- A batch (one run of the service's workload) without a valid result is not scored. If more than a third of the batches
-  have no valid result, the drill has no score.
+- A batch without a valid result is not scored. If more than a third of the batches have no valid result, the drill has
+  no score.
 """
 
 from __future__ import annotations

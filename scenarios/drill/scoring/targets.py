@@ -24,8 +24,7 @@ class Targets(msgspec.Struct, frozen=True):
         ack_s: The time to acknowledge the page.
         severity_s: The time to set the incident's severity.
         update_interval_s: The longest time without a status update, from the page until recovery.
-        recovery_s: The time to investigate and mitigate. Batches (runs of the service's workload) that start later
-            count towards the impact.
+        recovery_s: The time to investigate and mitigate. Batches that start later count towards the impact.
     """
 
     ack_s: float

@@ -1,8 +1,7 @@
 """Works out the correct answers (the `GroundTruth`) for one finished run of a drill's workload.
 
 The incident spec describes the answers in general terms, such as "the lines around the fault" or "the process that was
-paused". This module evaluates those descriptions against the run's logs and the violations that the incident's checker
-(its *oracle*) found. Each violation names its *subjects*, such as an order ID, and *cites* the log lines that prove it.
+paused". This module evaluates those descriptions against the run's logs and the violations that the oracle found.
 
 Invariant: only log lines that the trainee can see count as evidence, or are used to find an answer.
 """
@@ -77,10 +76,7 @@ class TruthResolver:
         return load_incident(self._spec.slug).oracle.judge(self._records, self._records.params()).violations
 
     def resolve(self) -> GroundTruth:
-        """Return the run's evidence lines, its customer impact, and the answers to the spec's detail question.
-
-        The *detail question* asks the trainee for a fact from the logs, such as the worker that was paused.
-        """
+        """Return the run's evidence lines, its customer impact, and the answers to the spec's detail question."""
         drill = self._spec.drill
         if not self._violations and not self._periods:  # a healthy run shows nothing about the incident
             return GroundTruth(impact=None if drill.impact is None else self._count_impact(drill.impact))

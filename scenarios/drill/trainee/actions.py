@@ -1,7 +1,6 @@
 """Parses the commands of a drill's trainee into actions, which the `console` module then performs.
 
-In a drill, the trainee is paged for an incident in a service. The service runs its workload repeatedly, and each run is
-a batch. Commands are typed at the on-call console, or read from a script that also says when to perform them:
+Commands are typed at the on-call console, or read from a script that also says when to perform them:
 
     at 6 ack                             # 6 seconds after the page, acknowledge the page
     at 8 severity 2
@@ -105,7 +104,6 @@ class DrillAction(msgspec.Struct, frozen=True):
     """A parsed command. Saved drills store `argument` as "what" and `root_cause_id` as "answer_id".
 
     Attributes:
-        verb: The stored verb.
         argument: Depends on the verb: a root cause's text, "SETTING=VALUE", a process, a severity or free text. For
             `pin`, it is a `LineId`, a log file, or "FILE PHRASE", which the console replaces with a `LineId`.
         at_s: In a script, the seconds after the first page at which to perform the action.

@@ -49,7 +49,7 @@ def complete_line(
         spec: Supplies the settings and values for `mitigate`.
         plan: Supplies the candidate root causes for `diagnose`. Each has a letter, as in a multiple-choice question.
         processes: The process names for `log` and `restart`.
-        files: The log files for `pin`, which attaches a log line as evidence.
+        files: The log files for `pin`.
     """
     verb, space, rest = text.partition(" ")
     if not space:

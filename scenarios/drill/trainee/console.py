@@ -1,12 +1,9 @@
 """The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
 
-The `Driver` runs the service's workload repeatedly, and each run is a batch. The `Journal` records what happens, and
-*announces* it to listeners as text.
+The `Journal` records what happens, and *announces* it to listeners as text.
 
-The `resolve` command declares the incident over. It is *accepted* if the latest batch was *clean*: the batch had no
-violations and completed enough work. The incident is *resolved* once a second clean batch has confirmed the recovery.
-
-The `pin` command marks a log line or a whole log file as evidence.
+The `resolve` command declares the incident over. It is *accepted* if the latest batch was clean. The incident is
+*resolved* once a second clean batch has confirmed the recovery.
 """
 
 from __future__ import annotations

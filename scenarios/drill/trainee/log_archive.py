@@ -1,7 +1,7 @@
 """Keeps the logs of a drill's completed batches, so that they can be searched.
 
-A *batch* is one run of the service's workload. A batch without a valid result is *rerun* under the same number. A
-batch's log is stored as part of its *observation* (`BatchObservation`), which is what the trainee can see of it.
+A batch without a valid result is *rerun* under the same number. A batch's log is stored as part of its *observation*
+(`BatchObservation`), which is what the trainee can see of it.
 
 Invariant: each batch's log is kept compressed. A search decompresses one batch at a time.
 """

@@ -1,6 +1,6 @@
 """Assigns a level (INFO, WARN or ERROR) to each log line of an incident drill.
 
-Each line displays one *record*: an event that one of the incident's processes wrote.
+Each line displays one record.
 
 Invariant: a level depends only on the record itself, which is what its process knew when it wrote the line. A duplicate
 charge is therefore INFO if the service considered it successful.

@@ -81,7 +81,7 @@ def normalize_phrase(phrase: str) -> str:
 
 
 class LogEntry(msgspec.Struct, frozen=True, gc=False):
-    """A line with the number of its batch (workload run) and its time in seconds since the drill started."""
+    """A line with the number of its batch and its time in seconds since the drill started."""
 
     batch: int
     at_s: float

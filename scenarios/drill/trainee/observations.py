@@ -1,7 +1,7 @@
 """What the trainee can see of the service during a drill: metrics, alerts, processes and changes.
 
-A drill runs the service's workload repeatedly, and each run is a batch. A `BatchObservation` holds what is visible of
-one batch, such as the lines that the process w1 logged and the batch's p99 latency.
+A `BatchObservation` holds what is visible of one batch, such as the lines that the process w1 logged and the batch's
+p99 latency.
 
 Invariant: these types hold only what an operator of the service could see. They never reveal the injected faults
 or failpoints, or how the incident's definition describes them.
@@ -78,7 +78,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A change to the service, made by the trainee or by a release (a simulated deployment by another team).
+    """A change to the service, made by the trainee or by a release.
 
     Attributes:
         at_s: When it was made, in seconds since the drill started.
@@ -94,7 +94,6 @@ class Change(msgspec.Struct, frozen=True):
 
     @property
     def author_label(self) -> str:
-        """Name the author for display."""
         return (self.actor or "you") if self.author == "trainee" else "release"
 
     @property

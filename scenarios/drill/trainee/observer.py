@@ -1,8 +1,6 @@
 """Converts the records of an incident run into what a drill's trainee can observe, during the run and afterwards.
 
-A drill runs the incident many times, and presents each run to the trainee as a *batch* of requests. The result for one
-run is therefore a `BatchObservation`: log lines, process states and metrics. A *record* is a JSON line that one of the
-run's processes wrote.
+The result for one run is a `BatchObservation`: log lines, process states and metrics.
 
 Invariants:
 

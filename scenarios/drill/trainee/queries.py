@@ -1,7 +1,6 @@
 """Formats the output of a drill's queries, and holds the help for all drill commands.
 
-In a *drill*, a trainee diagnoses an incident in a service by typing commands. A *query* is a read-only command, such as
-`metrics` or `log`. The service runs its workload repeatedly, and each run is a *batch*.
+A query is a read-only command, such as `metrics` or `log`.
 """
 
 from __future__ import annotations

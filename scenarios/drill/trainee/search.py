@@ -1,7 +1,7 @@
 """The result of a search across the logs of a drill's batches.
 
-A batch is one run of the service's workload. A batch without a valid result is retried under the same number, and the
-retry's matches replace those of the first attempt.
+A batch without a valid result is retried under the same number, and the retry's matches replace those of the first
+attempt.
 """
 
 from __future__ import annotations

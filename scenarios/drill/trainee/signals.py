@@ -1,10 +1,9 @@
 """Measures a batch's service-level metrics from its records: traffic, errors, p99 latency and the business metric.
 
-A batch is one run of the service's workload in a drill, and a `Signal` is one metric of one batch. The business metric
-is the incident-specific number that the service's owners watch (`[drill.service.metric]` in the incident spec).
+A `Signal` is one metric of one batch. The business metric is the incident-specific number that the service's owners
+watch (`[drill.service.metric]` in the incident spec).
 
-A record is a JSON line that one of the service's processes wrote. A pipeline is a group of requests that a client
-sends in one call.
+A pipeline is a group of requests that a client sends in one call.
 
 Invariant: every value comes from the records. If the service's clients do not record their requests, the traffic,
 error and latency metrics are omitted.

@@ -1,8 +1,4 @@
-"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session.
-
-A query, such as `metrics` or `find`, only displays information. An action, such as acknowledging the alert, is
-recorded in the drill's log. A batch is one run of the service's workload.
-"""
+"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Finds the metrics that have left their normal range during a drill, such as a p99 latency that has tripled.
 
-A drill runs the service's workload repeatedly, and each run is a batch. Two kinds of metric are followed from batch to
-batch: signals, such as traffic or latency, and event counts, such as how often a process logged "charged".
+Two kinds of metric are followed from batch to batch: signals, such as traffic or latency, and event counts, such as how
+often a process logged "charged".
 
 The baseline consists of the healthy batches at the start of the drill. A metric's normal range runs from its lowest to
 its highest baseline value, plus a margin on each side. A value outside that range may be the cause of the incident, a

@@ -37,10 +37,7 @@ def look_up_rating(effects: Effects | None, *changes: SettingChange) -> tuple[Ra
 
 
 def was_clean_with(log: DrillLog, change: SettingChange) -> bool:
-    """Return whether any workload run during the incident started with `change` in effect and was *clean*.
-
-    A clean run has no violations and serves enough requests.
-    """
+    """Return whether any batch during the incident started with `change` in effect and was clean."""
     name, _, value = change.partition("=")
     return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected_batches)
 

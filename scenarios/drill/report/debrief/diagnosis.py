@@ -13,7 +13,7 @@ _DETAILS_SHOWN_MAX = 5
 
 
 def describe_evidence(log: DrillLog) -> str:
-    """List what the trainee pinned (marked as evidence), and the log files that show the root cause."""
+    """List what the trainee pinned, and the log files that show the root cause."""
     affected = [batch for batch in log.batches if batch.affected]
     files = {file for batch in affected for file in batch.truth.evidence}
     files = files or {file for batch in affected for file in batch.evidence_files if "/" in file}

@@ -1,6 +1,6 @@
 """Shows what the trainee's setting changes did during a drill, by comparing the batches before and after them.
 
-A batch is one run of the service's workload. A typical result reads:
+A typical result reads:
 
     10 orders charged twice (batch 3) → clean (batch 4)
 """

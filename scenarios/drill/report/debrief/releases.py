@@ -1,7 +1,4 @@
-"""Explains how each release was related to a finished drill's incident.
-
-A release is a setting change that the drill makes itself, to simulate a deployment by another team.
-"""
+"""Explains how each release was related to a finished drill's incident."""
 
 from __future__ import annotations
 

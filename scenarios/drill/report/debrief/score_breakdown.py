@@ -1,8 +1,6 @@
 """Explains a drill's score in words.
 
 The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
-A drill repeats its workload in *batches*. A *target time* is how soon the trainee should acknowledge the alert or
-mitigate the incident.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ def list_distinct_alerts(log: DrillLog) -> Iterator[AlertFired]:
 
 
 def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
-    """Return the faults that the spec injected into a batch (one run of the workload), such as "pause w1"."""
+    """Return the faults that the spec injected into a batch, such as "pause w1"."""
     if not batch.run_dir:  # as in a lab drill
         return ()
     try:

@@ -5,8 +5,8 @@ The items come from two sources:
 - The *recommendations* in the incident spec. A recommendation is marked as done if it lists setting changes, and all
   of them were in effect when the drill ended. If a spec has no recommendations, its `fixing_actions` (fixes as free
   text) take their place.
-- The events of the drill. The responder (the trainee) may have made other changes, left the fix incomplete, received no
-  alert, or left customer impact to remediate.
+- The events of the drill. The responder may have made other changes, left the fix incomplete, received no alert, or
+  left customer impact to remediate.
 
 The *minimal fix* is the smallest set of changes that was measured to end the incident (see `scenarios.drill.effects`).
 """
@@ -196,7 +196,7 @@ def _items_for_changes(
 
 
 def _find_rolled_back_decoy(facts: IncidentFacts, change: SettingChange) -> str:
-    """Return the decoy (a harmless release, unrelated to the incident) that `change` rolled back, or ""."""
+    """Return the decoy that `change` rolled back, or ""."""
     if _find_assessment(facts, change) is not Assessment.ROLLBACK:
         return ""
     released = unmitigated_assignment(facts, setting_name(change))
@@ -228,7 +228,7 @@ def _items_for_remediation(facts: IncidentFacts, items: list[PostmortemItem]) ->
 
 
 def _item_for_lab_fault(facts: IncidentFacts) -> PostmortemItem:
-    """Return the item for repairing the injected fault, in a drill that runs on a Raft cluster (`drill --lab`)."""
+    """Return the item for repairing the injected fault, in the lab drill."""
     # Restarting or replacing a node can restore the service, but only a repair completes this item.
     fault = as_sentence(facts.log.plan.root_cause)
     if facts.recovery_batches and not facts.is_repaired:

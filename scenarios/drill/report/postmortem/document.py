@@ -35,7 +35,6 @@ _PINS_SHOWN_MAX = 10
 
 
 def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
-    """Render the post-mortem of a drill as Markdown."""
     facts = IncidentFacts(drill, spec)
     sections: dict[str, Section] = {
         "Summary": _summary_section,
@@ -284,10 +283,9 @@ def _root_cause_section(facts: IncidentFacts) -> Iterator[str]:
 
 
 def _describe_detail(facts: IncidentFacts) -> str:
-    """Answer the drill's detail question, which asks for a fact from the logs, such as the affected node.
+    """Answer the drill's detail question.
 
-    A drill runs the service's workload several times, in *batches*. If the answer differs between the batches that the
-    incident affected, give the answer for the first of them.
+    If the answer differs between the batches that the incident affected, give the answer for the first of them.
     """
     question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
     batches = [batch for batch in facts.log.batches if batch.affected and batch.truth.details]

@@ -1,6 +1,6 @@
 """Computes the facts that several sections of a drill's post-mortem use, such as when the incident was mitigated.
 
-A drill runs the service's workload repeatedly, and each run is a batch. Each batch of the incident has one outcome:
+Each batch of the incident has one outcome:
 
     clean         It passed the correctness checks and served enough requests.
     impacted      It was not clean, because of the incident.
@@ -38,7 +38,7 @@ class IncidentFacts:
         recovery_batches: The final streak of clean batches, if it is long enough to confirm the recovery.
         page_s: When the first alert fired, if one did.
         responder_noun: How a sentence refers to the trainees: "responder" or "team".
-        is_lab: Whether this is the lab drill, whose incident is a fault in a Raft cluster.
+        is_lab: Whether this is the lab drill.
     """
 
     def __init__(self, drill: SavedDrill, spec: IncidentSpec) -> None:

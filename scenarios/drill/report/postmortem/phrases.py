@@ -9,7 +9,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 
 
 def format_batches(batches: Iterable[BatchResult]) -> str:
-    """Name batches (runs of the service's workload) by their numbers: `batch 3`, `batches 3–5, 7`."""
+    """Name batches by their numbers: `batch 3`, `batches 3–5, 7`."""
     numbers = sorted({batch.number for batch in batches})
     ranges = []
     for _, run in groupby(enumerate(numbers), key=lambda item: item[1] - item[0]):

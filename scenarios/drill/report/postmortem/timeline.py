@@ -1,10 +1,7 @@
 """Builds the timeline section of a drill's post-mortem, as plain text.
 
-The timeline lists faults, alerts and the following:
-- *Releases*: setting changes that the trainee did not make.
-- The results of the *batches*. A batch is one run of the service's workload.
-- The actions of the trainee, whom a post-mortem calls the *responder*. One such action is to *pin* a log line, which
-  marks it as evidence.
+The timeline lists faults, alerts, releases, the results of the batches, and the actions of the trainee, whom a
+post-mortem calls the *responder*.
 """
 
 from __future__ import annotations

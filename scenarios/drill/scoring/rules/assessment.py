@@ -1,11 +1,9 @@
 """Classifies each change that the trainee made to the service, under version 2 of the scoring rules.
 
-A change is a new setting value (`fencing=on`) or a restart (`restart=w1`). `Assessment` lists the classes, such as
-helpful and needless. The decision draws on two sources:
+`Assessment` lists the classes, such as helpful and needless. The decision draws on two sources:
 
 - The drill's `Rubric`, which lists the known fixes and the changes that are known to be helpful, harmful or neutral.
-- The *impact* (violations or unserved requests) in the batches before and after the change. A *batch* is one run of
-  the service's workload.
+- The *impact* (violations or unserved requests) in the batches before and after the change.
 
 `scenarios.drill.scoring.scorer` selects the version of the rules for a drill.
 

@@ -1,7 +1,6 @@
 """Scores the trainee's diagnosis in an on-call drill, under version 2 of the scoring rules.
 
-Full points need the correct root cause, evidence that supports it, and the correct *detail*. The detail is the answer
-to a question that only the logs can settle, such as "w1" for "Which worker was paused?".
+Full points need the correct root cause, evidence that supports it, and the correct detail.
 """
 
 from __future__ import annotations
@@ -60,7 +59,7 @@ def is_detail_correct(log: DrillLog) -> bool | None:
 
 
 def diagnosis_deductions(log: DrillLog, max_points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
-    """Yield the deductions from `max_points`. `pins` are the log lines and files that the trainee marked as evidence.
+    """Yield the deductions from `max_points`.
 
     A missing or wrong root cause gives a single deduction. Only a correct one has its detail and evidence scored.
     """

@@ -1,8 +1,7 @@
 """Scores the evidence that the trainee collected in a drill, under version 2 of the scoring rules.
 
-The trainee marks a log line or a whole log file as evidence by pinning it. A pin is relevant if it shows the incident's
-root cause or impact. The score is based on precision, the share of the pins that are relevant. For example, three
-relevant lines and one irrelevant line earn 75% of the evidence points.
+A pin is relevant if it shows the incident's root cause or impact. The score is based on precision, the share of the
+pins that are relevant. For example, three relevant lines and one irrelevant line earn 75% of the evidence points.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Scores the customer impact of a drill under version 2 of the scoring rules.
 
-The service's workload runs repeatedly, and each run is a batch. The trainee has a *target time* to mitigate, counted
-from the first page. A batch that starts after that deadline is *late*. A batch's *relative impact* is 0 for a
-healthy service, and 1 if it is as bad as without any mitigation. The late batches cost this share of the points:
+The trainee has a target time to mitigate, counted from the first page. A batch that starts after that deadline is
+*late*. A batch's *relative impact* is 0 for a healthy service, and 1 if it is as bad as without any mitigation. The
+late batches cost this share of the points:
 
     sum(relative impact * duration) / (IMPACT_BUDGET_FACTOR * target time)
 

@@ -2,8 +2,8 @@
 
 The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
 
-A drill runs the service's workload repeatedly, and each run is a batch. Impact costs points only late in the incident:
-a batch is *late* if it starts after the deadline for acknowledging the page.
+Impact costs points only late in the incident: a batch is *late* if it starts after the deadline for acknowledging the
+page.
 
 Do not change these rules: saved drills must keep their scores.
 """
@@ -76,7 +76,7 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
 
 
 def _pinned_files(log: DrillLog) -> list[str]:
-    """Return the log files that the trainee pinned, that is, attached as evidence."""
+    """Return the log files that the trainee pinned."""
     # A drill that began under these rules and was resumed later can also have pins of single lines.
     return [line.file if (line := LineId.parse(target)) else target for target in current_pins(log.actions)]
 

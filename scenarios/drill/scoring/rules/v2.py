@@ -70,7 +70,6 @@ UNEXPLAINED_FIX_LOST_SHARE = 2 / 3
 
 
 def score_drill(log: DrillLog) -> Score:
-    """Grade a drill."""
     max_points = V1_SCRIPT_MAX_POINTS if log.is_v1_script else MAX_POINTS
     times = measure_response_times(log)
     pins = assess_pins(log)
@@ -133,8 +132,7 @@ def _unexplained_fix_penalty(
     """Yield a penalty if the trainee did not show an understanding of the incident. That is the case if:
 
     - The root cause is wrong or missing, or
-    - The trainee neither answered the *detail question* correctly nor pinned a log line that supports the diagnosis.
-      The detail question is a free-text question that only the logs can answer.
+    - The trainee neither answered the detail question correctly nor pinned a log line that supports the diagnosis.
     """
     if not is_root_cause_correct(log):
         missing = "the correct root cause"
