@@ -71,7 +71,7 @@ def _request_ids(client: dict[str, Any], process_args: dict[str, Any]) -> list[s
 
 
 def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
-    """Split each client's requests into pipelines (batches that are sent together), and order them round-robin.
+    """Split each client's requests into pipelines, and order them round-robin.
 
     The result has every client's first pipeline, then every client's second, and so on.
     """

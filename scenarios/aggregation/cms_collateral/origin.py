@@ -1,10 +1,9 @@
 """The origin server behind the CDN edge. It is the same in the incident's broken and fixed variants.
 
-Runs as the process `origin` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits
-ordinary visitors.
+Runs as the process `origin`.
 
-This process writes one ledger record per batch of pipelined requests, before it responds. The ledger is a log file from
-which the incident's checker learns which requests were admitted.
+This process writes one ledger record per batch of pipelined requests, before it responds. The oracle learns from it
+which requests were admitted.
 """
 
 from __future__ import annotations

@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the cms-collateral incident.
 
-In this incident, an undersized Count-Min sketch rate-limits ordinary visitors.
-
 Workload: 1,500 visitors, 80 partners, 10 abusers.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the sketch's
-collision rate.
+The cases vary the sketch's collision rate.
 """
 
 from __future__ import annotations

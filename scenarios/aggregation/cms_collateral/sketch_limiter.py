@@ -1,7 +1,5 @@
 """A fixed-window rate limiter that counts the requests of all clients in one Count-Min sketch.
 
-Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
-
 Invariants:
 - Every request is counted, even a rejected one. A request is admitted if the sketch's estimate of the client's
   request count is within the client's limit.

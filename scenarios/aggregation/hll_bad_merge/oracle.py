@@ -1,9 +1,6 @@
 """Oracle: compare the daily user count that the merge job published with the exact number of distinct users.
 
-Part of the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a wrong user count.
-
-Each shard estimates its number of distinct users with a sketch, an array of small counters (registers). The merge job
-combines the sketches. They are compatible if they have the same hash seed and the same number of registers.
+Sketches are compatible if they have the same hash seed and the same number of registers.
 
 Violation: the published count is off by more than three standard errors of the smallest sketch in use.
 

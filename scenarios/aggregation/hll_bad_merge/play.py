@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the hll-bad-merge incident.
 
-In this incident, merging incompatible HyperLogLog sketches gives a wrong user count.
-
 Workload: 60,000 users on ten shards.
 
-A metamorphic case reruns the incident with other settings and states whether that run must pass or fail. The
-cases vary the seed, precision and merge method.
+The cases vary the seed, precision and merge method.
 """
 
 from __future__ import annotations

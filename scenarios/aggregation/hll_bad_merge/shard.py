@@ -1,7 +1,6 @@
 """An analytics shard that counts distinct users in a local HyperLogLog sketch, or in Redis.
 
-Runs as the processes `s1` to `s10` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches
-gives a wrong user count.
+Runs as the processes `s1` to `s10`.
 
 A sketch of precision p has 2^p registers. Each user is hashed to one register, which keeps the highest rank seen: the
 position of the lowest set bit in the rest of the hash. Clients send the shard their users, and the merge job fetches

@@ -1,7 +1,6 @@
 """The client that sends the names of one day's users to the shards, which count distinct users.
 
-Runs as the process `users` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
-wrong user count. The client is the same in the incident's broken and fixed variants.
+Runs as the process `users`. The client is the same in the incident's broken and fixed variants.
 
 User names are identical in every run, because they alone determine the sketches' estimates.
 

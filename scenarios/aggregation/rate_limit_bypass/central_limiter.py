@@ -1,7 +1,6 @@
 """Rate limiters that call Redis on every request, so all gateways share one count per user.
 
-Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately. These
-limiters are the fix for that incident.
+These limiters are the fix for the incident.
 
 A counter must have a TTL, or its user is eventually locked out for good. Unless `INCR` and `EXPIRE` run in one script,
 a crash between them leaves a counter without a TTL.

@@ -1,10 +1,9 @@
 """The service behind the gateways. It serves every request that reaches it, with or without the fix.
 
-Runs as the process `downstream` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
-separately.
+Runs as the process `downstream`.
 
-This process writes one ledger record per request, before it responds. The ledger is a log file from which the
-incident's checker learns which requests were admitted.
+This process writes one ledger record per request, before it responds. The oracle learns from it which requests were
+admitted.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """One of five API gateways that limit each user to 1,000 requests per minute.
 
-Runs as the processes `gw1` to `gw5` in the rate-limit-bypass incident, in which five API gateways each enforce a rate
-limit separately.
+Runs as the processes `gw1` to `gw5`.
 
 Broken variant: each gateway counts locally. Fixed variant: all gateways share one counter in Redis. The test cases in
 `play.py` also try the other values of the `limiter` setting.

@@ -1,7 +1,5 @@
 """A rate limiter that reserves quota from the shared counter in Redis in batches, called leases.
 
-Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
-
 Invariants:
 - A gateway admits only requests that it has already reserved, so the gateways together never exceed the limit.
 - Unused quota expires with the window. Until then, no other gateway can use it.

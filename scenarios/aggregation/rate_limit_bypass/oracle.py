@@ -1,16 +1,14 @@
 """Oracle: check that the API gateways together enforced the limit of 1,000 requests per user and minute.
 
-Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
-
 The user mallory tries to exceed the limit, and the user carol stays well within it. The oracle reads:
 - The history of the users' requests and responses.
-- The ledger (request log) of the service behind the gateways.
+- The ledger of the service behind the gateways.
 - A dump of the keys that remain in Redis.
 
 Violations: a user exceeds the limit within one window, a user who stayed within the limit is rejected, or a counter is
 left without a TTL.
 
-A run is conclusive only if it meets these *coverage* conditions:
+A run is conclusive only if it meets these coverage conditions:
 - The user mallory stayed below the limit on each single gateway.
 - She sent all her requests within one rate-limit window. With the setting `timing=at_the_edge`, she must instead have
   sent requests both before and after the end of a window.

@@ -1,10 +1,8 @@
 """The workload and the metamorphic test cases of the rate-limit-bypass incident.
 
-In this incident, five API gateways each enforce a rate limit separately.
-
 Workload: 4,995 requests from the abusive user mallory, and 400 from the legitimate user carol.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the limiter.
+The cases vary the limiter.
 """
 
 from __future__ import annotations

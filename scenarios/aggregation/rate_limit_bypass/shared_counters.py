@@ -1,7 +1,5 @@
 """Access to the per-user counters in Redis, with a timeout, a circuit breaker and a fail-open or fail-closed policy.
 
-Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
-
 Invariant: after a failure, calls to Redis are skipped for a while, so that requests do not each wait for the timeout.
 """
 

@@ -1,7 +1,5 @@
 """A rate limiter that counts locally and periodically syncs its counts with Redis.
 
-Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
-
 Requests never wait for Redis. In exchange the limit can be exceeded, because a gateway does not know what the others
 have admitted since the last sync.
 """

@@ -1,10 +1,9 @@
 """Two API users: mallory sends just under the limit to each of five gateways, and carol sends light traffic.
 
-Runs as the process `users` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
-separately.
+Runs as the process `users`.
 
 The traffic is the same with and without the incident's fix. Each user sends to all gateways concurrently, one pipeline
-(a batch of requests) at a time per gateway.
+at a time per gateway.
 
 Process args:
     shares: One dict per gateway. `gateway` is the gateway's name, and `mallory` and `carol` are request counts.

@@ -1,8 +1,5 @@
 """In-memory token buckets: tokens accumulate over time, and each admitted request takes one.
 
-Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
-service.
-
 Invariants:
 - The rate bounds the average and the capacity bounds the burst: at most `capacity + t / ms_per_token` requests are
   admitted in any interval t.

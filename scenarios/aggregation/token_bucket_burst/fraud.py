@@ -1,14 +1,12 @@
 """A fraud service that checks payments one at a time at a fixed rate, and drops them when its queue is full.
 
-Runs as the process `fraud` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
-overloads a fraud service.
+Runs as the process `fraud`.
 
 This process is the same in the incident's broken and fixed variants. Requests come from a rate-limiting gateway, which
 admits enough of them to overflow the queue only in the broken variant.
 
 Invariants:
-- Before responding to a request, the service records in its ledger whether the request was queued or dropped. The
-  ledger is a log file that the incident's checker reads.
+- Before responding to a request, the service records in its ledger whether the request was queued or dropped.
 - The queue drains by elapsed time, so it keeps draining while the process is idle or delayed.
 
 Process args: `check_ms` (time per check), `queue` (maximum queue length), `look_ms` (interval between queue length

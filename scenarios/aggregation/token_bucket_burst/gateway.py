@@ -1,7 +1,6 @@
 """A payment API gateway that rate-limits each user with a token bucket.
 
-Runs as the process `gateway` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
-overloads a fraud service.
+Runs as the process `gateway`.
 
 Each admitted request takes one token from its user's bucket, which refills at a fixed rate up to its capacity. Broken
 variant: the capacity is 6,000, a full minute of tokens. Fixed variant: the capacity is 200.

@@ -1,8 +1,5 @@
 """Oracle: check that the payment gateway's token bucket protected the fraud service from bursts.
 
-Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
-service.
-
 The user mallory goes idle and then sends a burst, and the user carol sends steadily. The run is six times faster than
 the incident that it reproduces. Durations in this module are in simulated seconds, each a sixth of a real second.
 

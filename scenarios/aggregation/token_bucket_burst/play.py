@@ -1,10 +1,8 @@
 """The workload and the metamorphic test cases of the token-bucket-burst incident.
 
-In this incident, an oversized token bucket admits a burst that overloads a fraud service.
-
 Workload: the user mallory is idle for a minute and then sends 6,000 requests at once, while carol sends steadily.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the token bucket.
+The cases vary the token bucket.
 """
 
 from __future__ import annotations

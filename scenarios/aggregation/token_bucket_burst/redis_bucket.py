@@ -1,8 +1,5 @@
 """Token buckets stored in Redis hashes, so that gateways can share them and they survive a gateway restart.
 
-Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
-service.
-
 A Lua script refills a bucket and takes tokens atomically. It computes the refill from either the caller's timestamp or
 the Redis clock.
 """

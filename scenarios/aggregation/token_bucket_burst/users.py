@@ -1,7 +1,6 @@
 """Two payment API users: carol sends steadily, while mallory sends briefly, goes idle and then sends a burst.
 
-Runs as the process `users` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
-overloads a fraud service.
+Runs as the process `users`.
 
 The traffic is the same in the incident's broken and fixed variants.
 

@@ -1,10 +1,8 @@
 """A cluster client that routes requests by a cached slot map and follows MOVED redirects.
 
-Runs as the processes `c1` to `c4` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
-slowly during a rolling restart.
+Runs as the processes `c1` to `c4`.
 
-A slot is a shard of the key space, and a slot map says which node owns each slot. A node that does not own the
-requested slot responds with MOVED and the name of the owner in its own map.
+A node that does not own the requested slot responds with MOVED and the name of the owner in its own map.
 
 This process is the same in the broken and fixed variants.
 

@@ -1,8 +1,5 @@
 """The gossip transport: Unix datagram sockets in the run's private directory, which other users cannot access.
 
-Part of the gossip-storm incident, in which a Redis-style cluster moves hash slots between nodes during a rolling
-restart, and gossip spreads the new owners too slowly.
-
 As on a real network, messages are lost when the receiver is down or cannot keep up.
 """
 

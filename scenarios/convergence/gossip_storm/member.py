@@ -1,10 +1,6 @@
 """A cluster node's state machine: it learns the owner of each slot by gossip. No I/O.
 
-Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
-restart.
-
-A slot is a shard of the key space. Slots move between nodes in ranges of 20, and each move has a sequence number, its
-epoch. Suppose that the move with epoch 12 gives range 3 to n7:
+Each move has a sequence number, its epoch. Suppose that the move with epoch 12 gives range 3 to n7:
 
 1. The rolling restart (`rollout.py`) sends the claim "n7, epoch 12" to n7 and to the previous owner of range 3.
 2. n7 publishes the claim by gossip, which is the only way that the other nodes learn of it.

@@ -1,10 +1,8 @@
 """A cluster node process: it serves the slots that it believes it owns and redirects other requests with MOVED.
 
-Runs as the processes `n1` to `n50` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
-slowly during a rolling restart.
+Runs as the processes `n1` to `n50`.
 
-A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges. The new
-owner of a range announces the move in its own gossip state, which the other nodes pass on.
+The new owner of a range announces the move in its own gossip state, which the other nodes pass on.
 
 Broken variant: each gossip message carries the state of only two random nodes. Fixed variant: a message carries the
 state that the receiver lacks, and `pull` and `boost` are on.

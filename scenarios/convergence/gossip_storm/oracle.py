@@ -1,11 +1,7 @@
 """Oracle: check that every node learns the new owners of the slots within two seconds of the last slot move.
 
-Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
-restart.
-
-A slot is a shard of the key space, and slots move between nodes in ranges. Each node keeps a slot map with the owner of
-each range. The maps have converged when all of them show the actual owners. The oracle reads the log of the process
-`rollout`, which has a "moved" record for each move and periodic samples of all maps.
+The maps have converged when all of them show the actual owners. The oracle reads the log of the process `rollout`,
+which has a "moved" record for each move and periodic samples of all maps.
 
 Violations:
 - One for each second, or part of a second, by which convergence is late. For example, convergence 4.5 s after the last

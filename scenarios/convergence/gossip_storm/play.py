@@ -1,12 +1,8 @@
 """The workload and the metamorphic test cases of the gossip-storm incident.
 
-A Redis-style cluster divides its keys into shards, called slots. In this incident, a rolling restart moves the slots to
-other nodes. Gossip spreads the new owners too slowly, so most nodes keep a stale slot map.
-
 Workload: requests for random slots.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the gossip payload,
-fanout and interval.
+The cases vary the gossip payload, fanout and interval.
 """
 
 from __future__ import annotations

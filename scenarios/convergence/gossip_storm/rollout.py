@@ -1,15 +1,12 @@
 """Restarts the cluster's nodes one at a time, and records how quickly they learn where the slots have moved.
 
-Runs as the process `rollout` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly
-during a rolling restart.
+Runs as the process `rollout`.
 
-A slot is a shard of the key space, and slots move between nodes in ranges. Before a node restarts, its ranges move
-permanently to the node that was restarted before it: those of n2 move to n1, for example. Only this process moves
-ranges, so it always knows the actual owners.
+Before a node restarts, its ranges move permanently to the node that was restarted before it: those of n2 move to n1,
+for example. Only this process moves ranges, so it always knows the actual owners.
 
-Each node saves a slot map: the owner of each range, as far as that node knows. This process periodically samples all
-maps and compares them with the actual owners. It writes three kinds of record to its ledger, a log file that the
-incident's oracle checks:
+This process periodically samples all maps and compares them with the actual owners. It writes three kinds of record to
+its ledger:
 
 - "moved": a range has a new owner.
 - "map": one node's map in one sample.

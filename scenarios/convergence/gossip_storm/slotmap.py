@@ -1,10 +1,6 @@
 """Tracks which node owns each slot, as seen by a node (`SlotMap`) and by a client (`SlotCache`). Does no I/O.
 
-Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
-restart.
-
-A slot is a shard of the key space, and slots change owner in ranges of 20. A claim names a range's owner, and its epoch
-is the sequence number of the move that assigned the range.
+A claim names a range's owner, and its epoch is the sequence number of the move that assigned the range.
 
 Invariants:
 - Of two claims to a range, the higher epoch wins, and the greater owner name breaks ties. Nodes that have received the

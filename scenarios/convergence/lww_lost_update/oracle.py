@@ -1,7 +1,5 @@
 """Oracle: compare the profile updates that the store acknowledged with the data on the replicas' disks.
 
-Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
-
 Two regions, Europe and America, update user profiles in two rounds. In round 1, they update different fields of each
 profile concurrently. In round 2, America and then Europe update the email address. The process `noon` dumps the disks
 after round 1, and `night` after round 2.

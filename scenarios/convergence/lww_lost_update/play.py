@@ -1,12 +1,9 @@
 """The workload and the metamorphic test cases of the lww-lost-update incident.
 
-In this incident, last-write-wins conflict resolution drops profile updates.
-
 Workload: 50 users. Two regions, Europe and America, update each user's profile. Europe first sets the email address
 while America sets the phone number. Later, both set the email address (see `region.py`).
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the clocks, the use
-of conditional updates, and whether conflicts are resolved per profile or per field.
+The cases vary the clocks, the use of conditional updates, and whether conflicts are resolved per profile or per field.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """Reads and updates user profiles in a last-write-wins store. A profile has two fields: email and phone.
 
-Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
-
 The store keeps one row per user. Each column of a row holds a cell: a value and its timestamp. Of two writes to a cell,
 the one with the greater timestamp wins. The `granularity` argument selects how a profile is stored:
 

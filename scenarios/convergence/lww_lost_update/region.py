@@ -1,7 +1,6 @@
 """One region's application, which updates user profiles in two rounds.
 
-Runs as the processes `europe` and `america` in the lww-lost-update incident, in which last-write-wins conflict
-resolution drops profile updates.
+Runs as the processes `europe` and `america`.
 
 In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address.
 America writes first. Europe writes a second later, once it has read America's value. Europe reads the profiles back

@@ -1,7 +1,6 @@
 """A minimal NTP-style time server and its client.
 
-Runs as the process `timed` in the lww-lost-update incident, in which last-write-wins conflict resolution drops profile
-updates. The incident's fixed variant uses the server to correct clock skew.
+Runs as the process `timed`. The incident's fixed variant uses the server to correct clock skew.
 
 The client assumes that the server read its clock halfway between the request and the response.
 """

@@ -1,9 +1,7 @@
 """Keeps one editor's copy of a shared text in step with the server, by operational transformation (OT). No I/O.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
-An operation is one edit of the text. The server puts all editors' operations in a log (`operation_log.py`), and an
-operation is acknowledged when its author receives it from that log.
+The server puts all editors' operations in a log (`operation_log.py`), and an operation is acknowledged when its author
+receives it from that log.
 
 An editor has at most one operation in flight, so the server always knows which text that operation refers to. Further
 edits are buffered, and are sent as one operation after the acknowledgment. In-flight and buffered operations are

@@ -1,10 +1,9 @@
 """The document server: it orders all editors' operations and stores the saved document.
 
-Runs as the process `docs` in the ot-divergence incident, in which the copies of a shared document diverge under
-concurrent edits.
+Runs as the process `docs`.
 
-An *operation* is one edit of the text. The server orders the operations in an in-memory *log*, and applies them to its
-own copy of the text. A *revision* is the number of operations in the log.
+The server orders the operations in an in-memory *log*, and applies them to its own copy of the text. A *revision* is
+the number of operations in the log.
 
 An editor saves by sending its whole text. The incident's `save` setting decides the result:
 - `last_wins` (the bug): the editor's text overwrites the saved document.
@@ -12,7 +11,7 @@ An editor saves by sending its whole text. The incident's `save` setting decides
 
 With the setting `topology=p2p`, operations bypass the server, so the server's copy does not include the edits.
 
-The server records each operation in its ledger (an append-only file) before the editors can fetch the operation.
+The server records each operation in its ledger before the editors can fetch the operation.
 
 The document's initial text comes from `process.args["workload"]`.
 """

@@ -1,16 +1,15 @@
 """A text editor with a simulated user, who types at a steady pace and saves once all users have finished.
 
-Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
-diverge under concurrent edits.
+Runs as the processes `alice`, `bob` and `carol`.
 
 A keystroke inserts or deletes a whole word (see `keystrokes.py`). Keystrokes become operations, which the editor's
 synchronization client (`Session`) exchanges with the other editors.
 
 With `client_buffer=off` (the bug), the editor applies remote operations at their original positions. With
-`client_buffer=on` (the fix), it first *transforms* them: it shifts their positions to account for unacknowledged local
-edits. With `topology=p2p`, that setting is ignored, and the editor always transforms remote operations.
+`client_buffer=on` (the fix), it first transforms them against unacknowledged local edits. With `topology=p2p`, that
+setting is ignored, and the editor always transforms remote operations.
 
-Each keystroke and save is recorded in the *history* (`process.history`), the log that is checked after the run.
+Each keystroke and save is recorded in the history.
 
 After a crash and restart, the user types only the words that are missing from the document.
 

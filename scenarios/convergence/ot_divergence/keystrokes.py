@@ -1,7 +1,5 @@
 """Plans what each editor types, and converts its keystrokes into operations on the text. No I/O.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 An *editor* is a simulated user: alice, bob or carol. A *keystroke* names a word to insert or delete. An *operation* is
 the same edit expressed as character positions, which is the form that operational transformation (OT) needs.
 

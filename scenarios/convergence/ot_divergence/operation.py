@@ -1,7 +1,5 @@
 """Text operations for operational transformation: apply, compose and transform. No I/O.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 An operation is a sequence of parts that traverse the text from the start: `3` keeps three characters, `"ab"` inserts,
 and `-2` deletes two. The text after the last part is kept. `(3, "ab", -2)` turns "one two" into "oneabwo".
 

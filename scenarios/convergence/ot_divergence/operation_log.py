@@ -1,10 +1,8 @@
 """The server side of operational transformation: a totally ordered log of operations. No I/O.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 Invariants:
 - Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
-- An operation based on an older revision is transformed (its positions are shifted) to account for all later entries.
+- An operation based on an older revision is transformed to account for all later entries.
 - No pair of operations is ever transformed in two different orders, so convergence needs only transformation
   property 1: two concurrent operations give the same text in either order, once the second is transformed.
 - A resubmitted operation is applied only once.

@@ -1,12 +1,8 @@
 """Oracle: compare the editors' final texts with each other, and the saved text with the typed words.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
-The oracle decides whether a finished run was correct. It reads the editors' histories (keystrokes and saves) and the
-document server's log file (its *ledger*).
-A keystroke inserts or deletes one word. An editor writes a trace event named "text.heard" for each remote edit that it
-receives. The event's `keys` field counts the keystrokes in that edit. Its `pending` field is nonzero if the editor had
-unacknowledged local edits at the time.
+The oracle reads the editors' histories (keystrokes and saves) and the document server's ledger. An editor writes a
+trace event named "text.heard" for each remote edit that it receives. The event's `keys` field counts the keystrokes in
+that edit. Its `pending` field is nonzero if the editor had unacknowledged local edits at the time.
 
 Violations: the texts differ after all operations were delivered, or the saved text lacks a word that was never deleted,
 or contains a deleted or duplicated word.

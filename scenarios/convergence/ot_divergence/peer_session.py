@@ -1,7 +1,5 @@
 """A peer-to-peer editing session (`topology=p2p`): each editor serves its edits over RPC and polls the other editors.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 This module does the networking, and `peers.Peer` transforms and applies the edits. Each edit travels as a
 `peers.PeerEdit`: an operation and the version of the text that its author edited.
 

@@ -1,13 +1,11 @@
 """Merges concurrent edits of a shared text without a server, by operational transformation. No I/O.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 Each editor has a `Peer` with its own copy of the text. A peer applies a local edit at once and sends it to the other
 peers, together with the version of the text that was edited. A version counts the edits from each editor: (2, 0, 1) is
 the text after two edits by the first editor and one by the third.
 
-The receiver waits until it has applied every edit in that version. It then transforms the new edit, which means
-shifting its positions, against each edit that the author had not seen.
+The receiver waits until it has applied every edit in that version. It then transforms the new edit against each edit
+that the author had not seen.
 
 With three editors, two peers may perform these transformations in different orders. Their texts are sure to agree only
 if the order does not matter, which is known as transformation property 2 (TP2). No transformation of plain inserts and

@@ -1,13 +1,10 @@
 """The workload and the metamorphic test cases of the ot-divergence incident.
 
-In this incident, the copies of a shared document diverge under concurrent edits, because the editors do not apply
-operational transformation (OT) to each other's edits.
-
 The document starts as a 38-word draft. The users alice, bob and carol then make 100 edits, each of which inserts or
 deletes one word.
 
-A *metamorphic case* reruns the incident with other settings and predicts the verdict. The cases vary, for example, how
-edits are transformed, and whether the editors communicate through a server or peer-to-peer.
+The cases vary, for example, how edits are transformed, and whether the editors communicate through a server or
+peer-to-peer.
 """
 
 from __future__ import annotations

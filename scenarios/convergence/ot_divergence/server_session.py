@@ -1,14 +1,12 @@
 """Connects one editor to the document server (`topology=server`): sends its edits and fetches those of all editors.
 
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-
 An edit is an `Operation`, made by one or more keystrokes. The session resends each request to the server
 (`docserver.py`) until it is answered, and the server ignores duplicates. The session polls the server's log, and counts
 its own edit as acknowledged only once it appears there. `client.OtClient` applies all edits to the editor's text.
 
-A remote edit must be *transformed*: its positions are shifted to account for the unacknowledged local edits. The
-setting `client_buffer=off` disables this, so the text diverges from the server's. If the setting is then turned on, the
-session reloads the document, and the user retypes the edits that were never sent.
+A remote edit must be transformed against the unacknowledged local edits. The setting `client_buffer=off` disables this,
+so the text diverges from the server's. If the setting is then turned on, the session reloads the document, and the user
+retypes the edits that were never sent.
 """
 
 from __future__ import annotations

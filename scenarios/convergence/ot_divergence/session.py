@@ -1,7 +1,4 @@
-"""The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`.
-
-Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
-"""
+"""The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,5 @@
 """State-based CRDT counters, without I/O: a PN-counter, which can oversell, and a bounded counter, which fixes that.
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
 A right is the permission to decrement a bounded counter by one, that is, to sell one unit.
 
 Invariants:

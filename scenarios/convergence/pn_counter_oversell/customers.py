@@ -1,7 +1,6 @@
 """The customers of both shops, and a monitor that polls the stock shown on each shop's product page.
 
-Runs as the process `customers` in the pn-counter-oversell incident, in which two shops sell the same stock during a
-partition.
+Runs as the process `customers`.
 
 Each customer orders one unit from the shop in their region. A customer whose order was rejected or had an unknown
 outcome retries once. Retries do not follow a schedule: they start once the shops have synced all earlier sales. The

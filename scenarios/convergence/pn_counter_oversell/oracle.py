@@ -1,7 +1,5 @@
 """Oracle: compare the responses that the two shops gave to customers with the warehouse's stock.
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
 In the customers' history, "buy" is an order and "look" is a read of a shop's product page. The warehouse's ledger marks
 each confirmed order as "packed", or as "missing" if no unit was left.
 

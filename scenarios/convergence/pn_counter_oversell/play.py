@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the pn-counter-oversell incident.
 
-In this incident, two shops sell the same stock during a partition.
-
 Workload: customers place orders at both shops, which share a stock of 20 units.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how the stock
-is counted, and how it is divided into a quota for each shop.
+The cases vary how the stock is counted, and how it is divided into a quota for each shop.
 """
 
 from __future__ import annotations

@@ -1,9 +1,5 @@
 """Stock as a single count in the Raft store, updated by compare-and-set (`inventory=cp`).
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
-An order's receipt is a key that marks the order as sold.
-
 Invariants:
 - The count and the order's receipt change in one transaction, so an order can be retried safely.
 - Without a quorum, a shop can neither sell nor read the stock.

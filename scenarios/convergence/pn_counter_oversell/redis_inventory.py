@@ -1,9 +1,5 @@
 """Stock as a single count on one Redis server, checked and decremented by a Lua script (`inventory=redis`).
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
-An order's receipt is a key that marks the order as sold.
-
 Invariants:
 - The count and the order's receipt change atomically, so an order can be retried safely.
 - A shop that cannot reach Redis sells nothing. The count is not replicated and is lost with the server.

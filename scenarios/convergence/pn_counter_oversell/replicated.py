@@ -1,12 +1,10 @@
 """Keeps a replica of the stock counter in each shop. A shop sells from its own replica and syncs it afterwards.
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
 The counter is a CRDT (conflict-free replicated data type), so a shop can change it without contacting its peer, the
 other shop. There are two kinds (see `counters.py`):
 
 - A PN-counter (broken variant) only counts additions and sales. With one unit left, both shops can sell that unit.
-- A bounded counter (fixed variant) divides the stock into rights. A right lets one shop sell one unit.
+- A bounded counter (fixed variant) divides the stock into rights.
 
 Process args:
     exchange_ms: The interval between syncs.

@@ -1,10 +1,9 @@
 """One region's shop: it confirms orders against its view of the stock and forwards them to the warehouse.
 
-Runs as the processes `europe` and `america` in the pn-counter-oversell incident, in which two shops sell the same stock
-during a partition.
+Runs as the processes `europe` and `america`.
 
-Broken variant: the stock is a PN-counter, a replicated counter without a lower bound, so both shops can sell the same
-units during a partition. Fixed variant: the stock is a bounded counter, and each shop sells only its own quota.
+Broken variant: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed variant: the
+stock is a bounded counter, and each shop sells only its own quota.
 
 Process args:
     peer: The other shop.

@@ -1,7 +1,5 @@
 """A shop's SQLite database: its confirmed orders, and its replica of the counter (a CRDT) that tracks the stock.
 
-Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
-
 Invariants:
 - An order and its counter decrement commit in one transaction before the customer gets a response. Otherwise the shop
   could sell the same units again after a crash.
@@ -33,7 +31,6 @@ class ShopDatabase:
         return None if row is None else row[0]
 
     def save_counter(self, counter_json: bytes) -> None:
-        """Save the counter state."""
         self._db.execute("INSERT OR REPLACE INTO counter VALUES (1, ?)", (counter_json,))
 
     def confirm_order(self, order: str, counter_json: bytes | None = None) -> None:

@@ -1,7 +1,6 @@
 """The warehouse: it assigns each physical unit to at most one order. The incident's fix does not change it.
 
-Runs as the process `warehouse` in the pn-counter-oversell incident, in which two shops sell the same stock during a
-partition.
+Runs as the process `warehouse`.
 
 The warehouse's ledger file records each order as "packed" with its unit, or as "missing" if the stock has run out.
 

@@ -1,7 +1,6 @@
 """A client of the Raft key-value store that issues sequential writes and occasional reads at a steady pace.
 
-Runs as the processes `w1` to `w3` in the election-storm incident, in which a short election timeout causes endless Raft
-elections on a slow network.
+Runs as the processes `w1` to `w3`.
 
 The client is the same in the incident's broken and fixed variants. The variants differ in the cluster's election
 timeout, heartbeat interval and CheckQuorum.

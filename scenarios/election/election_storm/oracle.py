@@ -1,7 +1,5 @@
 """Oracle: check the histories of the Raft store's writers for write availability and linearizability.
 
-Part of the election-storm incident, in which a short election timeout causes endless Raft elections on a slow network.
-
 The network flap is the 10 s period in which the incident adds latency to all links between the Raft nodes.
 
 A gap is a period of at least 0.5 s during the flap in which no write is acknowledged.

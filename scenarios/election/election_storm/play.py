@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the election-storm incident.
 
-In this incident, a short election timeout causes endless Raft elections on a slow network.
-
 Workload: three writers at a steady pace.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the Raft timeouts
-and link latency.
+The cases vary the Raft timeouts and link latency.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """Stock reservations (holds) in Redis: one key per unit, whose value is a token that identifies the owner.
 
-Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
-
 The caller chooses how safe each operation is:
 - Given `ttl_ms`, `acquire` sets the key and its TTL in one command (`SET NX PX`). A caller can instead set the TTL
   afterwards with `extend`, but a crash between the two calls leaves a hold that never expires.

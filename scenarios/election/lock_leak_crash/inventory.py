@@ -1,11 +1,9 @@
 """The inventory service: it lists unsold units and keeps a ledger of holds, sales, releases and rejections.
 
-Runs as the process `inventory` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
-reservations locked.
+Runs as the process `inventory`.
 
-A hold is a worker's reservation of one unit, stored as a Redis key (see `holds.py`). The inventory behaves the same in
-the incident's broken and fixed variants. It never rejects a sale, so only the holds prevent a unit from being sold
-twice.
+The inventory behaves the same in the incident's broken and fixed variants. It never rejects a sale, so only the holds
+prevent a unit from being sold twice.
 
 In the ledger, a hold starts after its Redis key was set, and ends before the worker deletes the key. To ensure this,
 the worker reports the end of the hold first, and the inventory makes each record durable before it responds.

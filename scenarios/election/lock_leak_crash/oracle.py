@@ -1,10 +1,7 @@
 """Oracle: check that no stock reservation outlived its crashed worker, and that no unit was sold twice.
 
-Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
-
-A hold is a worker's reservation of one unit. Its owner token names the worker process and the purchase, as in
-`w1/4711/3`. The oracle compares the inventory's ledger and a final dump of the Redis keys with the process exits in the
-supervisor's log.
+A hold's owner token names the worker process and the purchase, as in `w1/4711/3`. The oracle compares the inventory's
+ledger and a final dump of the Redis keys with the process exits in the supervisor's log.
 
 Violations:
 - A hold has leaked: at the end of the run, its owner has been dead for more than three seconds (the time allowed for

@@ -1,13 +1,10 @@
 """The workload and the metamorphic test cases of the lock-leak-crash incident.
 
-In this incident, a crashed checkout worker leaves its stock reservations locked.
-
 Workload: 80 purchases for 40 units. When the worker w1 crashes, it has reserved all five units of the product sku3.
 Twenty later purchases request sku3. One purchase of another product has a long checkout. Times and durations are in
 ticks of 100 ms, multiplied by the run's time scale.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the TTL, heartbeat
-and crash cleanup.
+The cases vary the TTL, heartbeat and crash cleanup.
 """
 
 from __future__ import annotations

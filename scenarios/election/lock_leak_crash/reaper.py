@@ -1,9 +1,6 @@
 """Crash cleanup by peers (`crash_cleanup=reaper`): workers release the holds of any worker whose lease has expired.
 
-Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
-
-A hold is a worker's reservation of one unit of stock (see `holds.py`). A lease is a Redis key with a TTL, which a
-worker keeps renewing to show that its process is running.
+A lease is a Redis key with a TTL, which a worker keeps renewing to show that its process is running.
 
 Invariants:
 - A hold is released only after its owner's lease has expired in Redis, and only if its owner has not changed.

@@ -1,9 +1,6 @@
 """A checkout worker: it holds a unit during a shopper's checkout, sells it, and releases the hold.
 
-Runs as the processes `w1` to `w4` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
-reservations locked.
-
-A hold is a worker's reservation of one unit of stock, stored as a Redis key (see `holds.py`).
+Runs as the processes `w1` to `w4`.
 
 Broken variant: holds have no TTL, so they leak when the worker crashes. Fixed variant: holds have a TTL, are renewed by
 a heartbeat, and are used only if they still carry the worker's owner token.

@@ -1,7 +1,6 @@
 """The shoppers: each purchase is sent to a checkout worker at its scheduled time, on its own connection.
 
-Runs as the process `shopper` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
-reservations locked.
+Runs as the process `shopper`.
 
 The traffic is the same whether the incident runs with its bug or with the fix.
 

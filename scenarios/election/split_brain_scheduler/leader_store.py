@@ -1,7 +1,5 @@
 """The schedulers' leader lock and job log, which share one store: Redis (broken variant) or Raft (fixed variant).
 
-Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
-
 Every method raises `FaultlineError` if the store does not respond. The operation, including an acquisition, may still
 have taken effect.
 """

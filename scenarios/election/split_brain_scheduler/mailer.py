@@ -1,14 +1,13 @@
 """The mail service: it sends batches of email for the schedulers and records what it has sent.
 
-Runs as the process `mailer` in the split-brain-scheduler incident, in which two schedulers lead during a partition and
-send the same email.
+Runs as the process `mailer`.
 
 This process does not deduplicate, so a repeated request sends the email twice. Broken variant: it accepts requests from
 any scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader
 can register its token first and then list the sent batches, without racing the old leader.
 
-Time is divided into numbered one-second *slots*. A scheduler runs each job in its slot, and sends the job's email as
-several batches. The mailer writes each batch durably to its ledger (a log file) before it acknowledges or lists it.
+A scheduler runs each job in its slot, and sends the job's email as several batches. The mailer writes each batch
+durably to its ledger before it acknowledges or lists it.
 
 Settings: `fencing`, read on every request.
 """

@@ -1,7 +1,5 @@
 """Oracle: check that every scheduled email was sent exactly once, and that no other email was sent.
 
-Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
-
 Five schedulers, s1 to s5, compete for a leader lock, and the leader sends email through the mailer. The first leader,
 s1, is paused and ends up on the minority side of the partition. The oracle reads the mailer's log, which has one
 record, called a delivery, for each batch of email.

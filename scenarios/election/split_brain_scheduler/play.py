@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the split-brain-scheduler incident.
 
-In this incident, two schedulers both act as leader during a partition, and send the same email.
-
 Workload: one email per second and a newsletter.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the lock store and
-fencing.
+The cases vary the lock store and fencing.
 
 The cases show that neither a consensus lock nor fencing is sufficient alone, and that a new leader must also check what
 was already sent.

@@ -1,7 +1,6 @@
 """A Sentinel-style Redis monitor: it promotes the replica when a majority of monitors suspect the primary.
 
-Runs as the processes `m1` to `m3` in the split-brain-scheduler incident, in which two schedulers lead during a
-partition and send the same email.
+Runs as the processes `m1` to `m3`.
 
 In the incident's broken variant, the schedulers keep their leader lock on the monitored Redis primary. A monitor sees
 only missing responses, so it cannot distinguish a crashed primary from a partitioned one that still serves its side of

@@ -1,7 +1,5 @@
 """The leader lock and job log on a Redis primary with a replica, using `SET NX PX` (the broken variant).
 
-Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
-
 The job log is a Redis set of the completed jobs: `record` adds a job, and `recorded` returns them all.
 
 A client uses the first reachable server that reports the primary role. If the replica is promoted during a partition,

@@ -1,13 +1,10 @@
 """A job scheduler: while it holds the leader lock, it runs each job on time, in order, and logs its completion.
 
-Runs as the processes `s1` to `s5` in the split-brain-scheduler incident, in which two schedulers lead during a
-partition and send the same email.
+Runs as the processes `s1` to `s5`.
 
-A job sends email in batches through the `mailer` process. Each job is due in a slot, a one-second period counted from a
-start time that the mailer gives to all schedulers. The leader checks the lock immediately before each job, but it can
-still be paused between the check and the job.
-
-The *job log* is the list of completed jobs, and is stored with the lock.
+A job sends email in batches through the `mailer` process. Each job is due in a slot, counted from a start time that the
+mailer gives to all schedulers. The leader checks the lock immediately before each job, but it can still be paused
+between the check and the job.
 
 Broken variant: the lock is in Redis, and a new leader relies on the job log to skip completed jobs. Fixed variant: the
 lock is a Raft lease, and `fence_on_acquire` is on.

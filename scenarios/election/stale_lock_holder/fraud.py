@@ -1,7 +1,6 @@
 """A slow fraud check, which widens the window between acquiring a lock and writing under it.
 
-Runs as the process `fraud` in the stale-lock-holder incident, in which a paused payment worker charges orders after its
-locks have expired.
+Runs as the process `fraud`.
 
 This process is the same in the incident's broken and fixed variants.
 

@@ -1,7 +1,5 @@
 """A common interface for locks with a TTL, and a factory for the Redis, Redlock and Raft implementations.
 
-Part of the stale-lock-holder incident, in which a paused payment worker charges orders after its locks have expired.
-
 Invariants:
 - If a lock provides fencing tokens, the token increases with every acquisition of the same name, so a resource can
   reject earlier holders.

@@ -1,7 +1,5 @@
 """Oracle: check the ledger of the payment service (payd) for duplicate, missing and unexpected charges.
 
-Part of the stale-lock-holder incident, in which a paused payment worker charges orders after its locks have expired.
-
 Worker w1 locks every order and is then paused. Worker w2 acquires the expired locks and charges the orders.
 
 A run is conclusive only if every order's lock passed from w1 to w2, and w1 sent its charges after its pause.

@@ -1,7 +1,6 @@
 """A payment worker that charges each order under its own lock, and retries until all orders are charged.
 
-Runs as the processes `w1` and `w2` in the stale-lock-holder incident, in which a paused payment worker charges orders
-after its locks have expired.
+Runs as the processes `w1` and `w2`.
 
 For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. If
 the worker is paused just before the charge, the lock can expire unnoticed.

@@ -1,11 +1,9 @@
 """The workload and the metamorphic test cases of the stale-lock-holder incident.
 
-In this incident, a paused payment worker charges orders after its locks have expired.
-
 Workload: ten orders.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases show that only fencing
-tokens prevent duplicate charges. A longer TTL, another lock service or a second check of the lock does not.
+The cases show that only fencing tokens prevent duplicate charges. A longer TTL, another lock service or a second check
+of the lock does not.
 """
 
 from __future__ import annotations

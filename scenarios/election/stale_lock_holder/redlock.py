@@ -1,7 +1,5 @@
 """Redlock: a lock that is held by setting the same value on a majority of independent Redis servers.
 
-Part of the stale-lock-holder incident, in which a paused payment worker charges orders after its locks have expired.
-
 Invariants:
 - The lock is acquired only if a majority granted it and some of its TTL remains after allowing for clock drift.
 - It provides no fencing token, because the servers' counters are independent. A resource therefore cannot reject a

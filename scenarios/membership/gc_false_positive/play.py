@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the gc-false-positive incident.
 
-In this incident, a Cassandra-style store mistakes a GC pause for a crash and removes the node.
-
 Workload: 2,700 keys, each written once.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the failure
-detector, and what the store does with a suspected node.
+The cases vary the failure detector, and what the store does with a suspected node.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """A client of the Cassandra-style store that writes each key once, directly to the key's owner, at a steady pace.
 
-Runs as the processes `w1` and `w2` in the gc-false-positive incident, in which a Cassandra-style store mistakes a GC
-pause for a crash and removes the node.
+Runs as the processes `w1` and `w2`.
 
 The client is the same in the incident's broken and fixed variants. In the broken variant, the cluster removes a node
 after a timeout. In the fixed variant, the cluster uses a phi accrual detector and only marks the node down.

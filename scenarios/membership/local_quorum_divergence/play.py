@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the local-quorum-divergence incident.
 
-In this incident, two datacenters stay diverged after a partition heals.
-
 Workload: 200 keys, half written in both datacenters.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary hinted handoff,
-repair and quorums.
+The cases vary hinted handoff, repair and quorums.
 """
 
 from __future__ import annotations

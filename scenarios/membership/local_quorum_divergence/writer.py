@@ -1,7 +1,6 @@
 """One datacenter's application: it writes its keys in rotation and reads the keys that both datacenters write.
 
-Runs as the processes `weu` and `wus` in the local-quorum-divergence incident, in which two datacenters stay diverged
-after a partition heals.
+Runs as the processes `weu` and `wus`.
 
 Both datacenters read each shared key at the same time. Requests are sent on schedule without waiting for earlier
 responses, so that every key is written during the partition.

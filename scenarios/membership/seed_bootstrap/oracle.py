@@ -1,10 +1,5 @@
 """Oracle: measure the store's outage, from the return of power until 95% of the probes succeed for a full second.
 
-Part of the seed-bootstrap incident, in which a Cassandra-style store cannot restart while its only seed node is down.
-
-A seed is a node that a starting node contacts to join the cluster. A token range is one section of the hashed key
-space.
-
 The incident simulates a power failure by stopping all nodes. The first restart after that marks the return of power.
 
 A probe reads and writes one key. Four times per second, the prober process sends a round of probes, one per token

@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the seed-bootstrap incident.
 
-In this incident, a Cassandra-style store cannot restart while its only seed node is down.
-
 The workload writes 500 rows. One key in each range of the hash ring is read to test whether that range is available.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how a starting node
-finds its peers, and the order in which the nodes start.
+The cases vary how a starting node finds its peers, and the order in which the nodes start.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """A client that fills the store and then probes one key in each token range to measure availability.
 
-Runs as the process `prober` in the seed-bootstrap incident, in which a Cassandra-style store cannot restart while its
-only seed node is down.
-
-A token range is one section of the hashed key space. A seed is a node that a starting node contacts to join.
+Runs as the process `prober`.
 
 The broken cluster has a single seed, which starts last. In the fixed cluster, each rack has a seed, and seeds start
 first. The client is the same for both.

@@ -1,8 +1,5 @@
 """Oracle: compare the cart versions that customers read with the versions that the store acknowledged to the shop.
 
-Part of the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written at consistency level
-ONE.
-
 The shop saves version 1 of every cart to a healthy cluster, and version 2 while the coordinator (db1) is isolated: it
 is partitioned from one replica, and the other replica (db3) is down.
 

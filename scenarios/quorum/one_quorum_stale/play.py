@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the one-quorum-stale incident.
 
-In this incident, QUORUM reads miss shopping carts that were written at consistency level ONE.
-
 Workload: 90 carts, each written twice and read once.
 
-A metamorphic case reruns the incident with other settings and predicts whether that run passes. The cases vary the
-write and read consistency levels, hinted handoff and repair.
+The cases vary the write and read consistency levels, hinted handoff and repair.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Customers who each read their cart once, through the healthy replicas in rotation.
 
-Runs as the process `visitors` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were
-written at consistency level ONE.
+Runs as the process `visitors`.
 
 Reads use QUORUM both with and without the incident's fix. A failed read is retried until a deadline. A cart that is
 still unavailable at the deadline does not count as stale.

@@ -1,7 +1,6 @@
 """A shop that saves each cart twice: first to a healthy cluster, then with one replica down and one unreachable.
 
-Runs as the process `shop` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written
-at consistency level ONE.
+Runs as the process `shop`.
 
 The first save uses consistency level ALL. The second uses ONE to reproduce the incident, or QUORUM to fix it. A save
 is retried with the same timestamp, and is reported as successful only once the store acknowledges it.

@@ -1,7 +1,6 @@
 """The admin client: it writes configuration version 1 at the start, and version 2 while one member is partitioned.
 
-Runs as the process `admin` in the stale-config-read incident, in which a partitioned member of an etcd-style store
-serves outdated configuration.
+Runs as the process `admin`.
 
 This process is the same in the incident's broken and fixed variants.
 

@@ -1,8 +1,5 @@
 """Oracle: compare the configuration versions that starting services read with the versions that `admin` wrote.
 
-Part of the stale-config-read incident, in which a partitioned member of an etcd-style store serves outdated
-configuration.
-
 The store has five members, kv1 to kv5, one per rack. The `admin` process writes version 1 of the configuration, and
 later version 2. Each service reads the configuration once, when it starts.
 

@@ -1,10 +1,8 @@
 """The workload and the metamorphic test cases of the stale-config-read incident.
 
-In this incident, a partitioned member of an etcd-style store serves outdated configuration.
-
 The workload is 50 services that read the configuration, 20 of which are in the partitioned member's rack.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. These cases vary how services read.
+The cases vary how services read.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""A web crawler: it visits hubs (index pages), checks their links against the Bloom filter, and fetches the new ones.
+"""A web crawler: it visits hubs, checks their links against the Bloom filter, and fetches the new ones.
 
-Runs as the processes `c1` and `c2` in the bloom-skips-urls incident, in which a web crawler skips new pages because its
-Bloom filter is saturated.
+Runs as the processes `c1` and `c2`.
 
 The crawlers share two records of known URLs. The Bloom filter (`urlfilter.py`) is cheap, but can report a new URL as
 seen. The exact set (`seenset.py`) is accurate but expensive.

@@ -1,9 +1,5 @@
 """The crawled site's URLs and link structure.
 
-Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
-
-A hub is an index page that links to new pages and to old ones, which were crawled before the run.
-
 URLs do not depend on the run's seed, so the Bloom filter's collisions and the run's metrics are reproducible.
 """
 

@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the bloom-skips-urls incident.
 
-In this incident, a web crawler skips new pages because its Bloom filter is saturated.
-
 Workload: 2,000 new pages after 5,800 crawled ones.
 
-A metamorphic case reruns the incident with other settings and predicts whether it passes or fails. The cases vary the
-filter's size, and which filter matches are confirmed by an exact lookup.
+The cases vary the filter's size, and which filter matches are confirmed by an exact lookup.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The exact set of crawled URLs: an accurate but expensive store, which the crawlers' Bloom filter shields from load.
 
-Runs as the process `seen` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
-filter is saturated.
+Runs as the process `seen`.
 
 This process is the same with and without the incident's fix. Its `claim` RPC checks and adds URLs atomically, so a URL
 is new to only one crawler.

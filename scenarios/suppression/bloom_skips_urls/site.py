@@ -1,7 +1,6 @@
-"""The crawled website: pages, index pages (hubs) that link to them, and a sitemap that lists the high-value pages.
+"""The crawled website: pages, hubs that link to them, and a sitemap that lists the high-value pages.
 
-Runs as the process `site` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
-filter is saturated.
+Runs as the process `site`.
 
 This process is the same in the incident's broken and fixed variants. It writes every request to its access log (a
 `Ledger` file) before it responds.

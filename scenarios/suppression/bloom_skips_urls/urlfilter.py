@@ -1,7 +1,6 @@
 """The Bloom filter service that the crawlers share to find URLs that have not been seen before.
 
-Runs as the process `filter` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
-filter is saturated.
+Runs as the process `filter`.
 
 Broken variant: the filter is sized for 4,000 URLs and is unmonitored. Fixed variant: it is sized for 12,000, and an
 alarm fires when the estimated false positive rate exceeds 2%.

@@ -1,8 +1,5 @@
 """Oracle: check that every payment confirmed to the client has its own charge in the payment service's ledger.
 
-Part of the idempotency-key-collision incident, in which distinct payments share an idempotency key and are skipped as
-retries.
-
 Payments are matched to charges by user, amount and recipient (their terms), never by the idempotency key, because the
 key is what is under test. The client's history calls a payment an "intent", which can have several attempts.
 

@@ -1,10 +1,8 @@
 """The workload and the metamorphic test cases of the idempotency-key-collision incident.
 
-In this incident, distinct payments share an idempotency key and are skipped as retries.
-
 Workload: 20 users with two or three payments each.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the idempotency key.
+The cases vary the idempotency key.
 """
 
 from __future__ import annotations

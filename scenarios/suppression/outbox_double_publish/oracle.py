@@ -1,11 +1,8 @@
 """Oracle: check that the inventory service applied each order's event exactly once.
 
-Part of the outbox-double-publish incident, in which an outbox relay crashes and publishes order events twice.
-
-Each service keeps a *ledger*, an append-only log of its side effects. The order service's ledger lists the events. A
-relay publishes them in batches, and marks each batch as published in the outbox table. The inventory service (the
-consumer) records each delivery in its ledger: "decremented" if it applied the event, or "dropped" if it recognized a
-duplicate.
+The order service's ledger lists the events. A relay publishes them in batches, and marks each batch as published in the
+outbox table. The inventory service (the consumer) records each delivery in its ledger: "decremented" if it applied the
+event, or "dropped" if it recognized a duplicate.
 
 Violations: an event is applied more than once, matches no order, or has not been applied when processing finishes.
 

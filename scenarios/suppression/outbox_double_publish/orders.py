@@ -1,10 +1,8 @@
 """The order service: it stores each order and its outbox event in one transaction.
 
-Runs as the process `orders` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
-events twice. The incident's fix does not change this service.
+Runs as the process `orders`. The incident's fix does not change this service.
 
-Placing an order is idempotent. The service records which event belongs to which order in its *ledger*, a log that is
-checked after the run.
+Placing an order is idempotent. The service records which event belongs to which order in its ledger.
 """
 
 from __future__ import annotations

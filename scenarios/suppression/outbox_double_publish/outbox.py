@@ -1,12 +1,9 @@
 """The transactional outbox: orders and their events in one SQLite database.
 
-Part of the outbox-double-publish incident, in which an outbox relay crashes and publishes order events twice.
-
 The order service stores each order together with an event in the outbox table. The *relay* publishes these events to
 the message bus, and then marks their rows as published. These two steps cannot be made atomic.
 
-The *ledger* is a separate file in which a process logs its side effects, for the incident's checker to read. A ledger
-entry is first stored in this database, so that a crash cannot lose it (see `scenarios.kit.ledger_outbox`).
+A ledger entry is first stored in this database, so that a crash cannot lose it (see `scenarios.kit.ledger_outbox`).
 
 Invariants:
 - An order, its event and its ledger entry commit in one transaction.

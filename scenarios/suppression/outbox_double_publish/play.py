@@ -1,10 +1,8 @@
 """The workload and the metamorphic test cases of the outbox-double-publish incident.
 
-In this incident, an outbox relay crashes and publishes order events twice.
-
 Workload: 50 orders.
 
-A metamorphic case reruns the incident with other settings and predicts whether it passes or fails. The cases vary:
+The cases vary:
 - how the consumer detects duplicates;
 - the message bus (MQTT or Redis Streams), and MQTT's delivery guarantee (its QoS level);
 - whether the relay marks an event as published before or after it sends the event.

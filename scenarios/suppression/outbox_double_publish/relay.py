@@ -1,7 +1,6 @@
 """The outbox relay: it publishes order events from the outbox table to the message bus, until none are left.
 
-Runs as the process `relay` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
-events twice.
+Runs as the process `relay`.
 
 The order service writes one outbox row per event (see `outbox.py`). For each batch of rows, the relay takes two steps:
 it publishes the events, and it marks the rows as published. A message counts as published only once the bus has

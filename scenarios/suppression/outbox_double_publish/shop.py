@@ -1,7 +1,6 @@
 """The customers: they place the workload's orders with the order service, one at a time.
 
-Runs as the process `shop` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
-events twice. This process is the same with and without the fix.
+Runs as the process `shop`. This process is the same with and without the fix.
 
 Process args: `orders` (each with an `id` and the order's payload fields).
 """

@@ -1,7 +1,6 @@
 """The inventory service: it consumes order events and decrements the stock for each one.
 
-Runs as the process `inventory` in the outbox-double-publish incident, in which an outbox relay crashes and publishes
-order events twice.
+Runs as the process `inventory`.
 
 Broken variant: every delivery is applied, including duplicates. Fixed variant (`consumer_dedup=on`): events that were
 already processed are dropped.
@@ -9,8 +8,7 @@ already processed are dropped.
 Invariants:
 - With `dedup_store=same_txn`, the decrement and the deduplication record commit in one transaction.
 - The service acknowledges an event only after its effect is durable, which gives at-least-once delivery.
-- A decrement that committed just before a crash is added to the ledger after the restart. The ledger is the file that
-  records the service's effects, for the checks after the run.
+- A decrement that committed just before a crash is added to the ledger after the restart.
 
 Process args:
     bus, qos: The message bus and its MQTT quality of service level ("1" or "2").

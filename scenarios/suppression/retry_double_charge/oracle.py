@@ -1,8 +1,5 @@
 """Oracle: check that the payment service (payd) charged every payment once, and confirmed it to the client.
 
-In the retry-double-charge incident, payments are charged twice because a checkout client retries them without an
-idempotency key.
-
 Two faults provoke the retries: the responses to ten payments are dropped, and five other payments are delayed inside
 payd until the client times out.
 

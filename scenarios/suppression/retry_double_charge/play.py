@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the retry-double-charge incident.
 
-In this incident, payments that are retried without an idempotency key are charged twice.
-
 Workload: 40 payments.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases remove one part of the
-idempotency fix at a time.
+The cases remove one part of the idempotency fix at a time.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """A bank: a participant in cross-bank transfers (2PC or saga) that also handles transfers between its own accounts.
 
-Runs as the processes `banka` and `bankb` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator
-crashes and leaves bank accounts locked.
+Runs as the processes `banka` and `bankb`.
 
-This process behaves the same with and without the incident's fix. `txn` is the ID of a transfer. The *ledger* is a file
-of the bank's side effects, which is checked for violations after the run.
+This process behaves the same with and without the incident's fix.
 
 In 2PC, the bank prepares a transfer by locking the account and voting yes. The transfer is then in doubt until the
 coordinator's decision arrives. In a saga, the debit and the credit are separate steps, and each commits at once.

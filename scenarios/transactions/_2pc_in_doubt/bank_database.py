@@ -1,10 +1,5 @@
 """A bank's SQLite database: balances, prepared transfers and their locks, and a log of all changes.
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
-
-`txn` is the ID of a transfer. A transfer between two banks has one part at each: the debit or the credit.
-
 In 2PC, a bank prepares its part by locking the account and voting yes. It later resolves the part with the
 coordinator's decision, commit or abort. In a saga, each part is a separate step that commits at once.
 

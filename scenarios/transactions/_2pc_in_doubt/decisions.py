@@ -1,8 +1,5 @@
 """The coordinator's decision log: a local file (which causes the incident) or a replicated store (which fixes it).
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
-
 Invariants:
 - The first decision for a transfer is final. `decide` returns that decision, which may differ from the requested one.
 - A decision is durable before it is returned: fsynced to the file, or committed by a quorum.

@@ -1,8 +1,5 @@
 """Leader election among coordinators, with a lease key in the replicated store.
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
-
 Invariants:
 - The leader keeps rewriting the key. A standby that sees the key unchanged for a full lease period (`lease_ms`), by its
   own clock, takes over with compare-and-set. Clocks are never compared, and the server keeps no TTL.

@@ -1,9 +1,6 @@
 """Oracle: check that every transfer between two banks was atomic, finished in time and was reported correctly.
 
-In the 2pc-in-doubt incident, a two-phase commit (2PC) coordinator crashes and leaves bank accounts locked.
-
-A transfer has two parts: the debit at one bank and the credit at the other. It is open from its start until it is fully
-applied or undone:
+A transfer is open from its start until it is fully applied or undone:
 - In 2PC, each part is open from its prepare until its commit or abort.
 - In a saga (`protocol=saga`), the transfer is open from its debit until the credit or the reversal of the debit.
 
@@ -37,7 +34,7 @@ _BALANCE_CHANGE_KINDS = ("committed", "stepped")  # the ledger records of a 2PC 
 
 
 class _PartRecords:
-    """One bank's ledger records for its part (the debit or the credit) of one transfer."""
+    """One bank's ledger records for its part of one transfer."""
 
     def __init__(self) -> None:
         self.prepared: Line | None = None

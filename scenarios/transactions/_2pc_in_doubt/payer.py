@@ -1,7 +1,6 @@
 """The banks' customers: cross-bank transfers go to the coordinator, and local ones directly to the bank.
 
-Runs as the process `payer` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and
-leaves bank accounts locked.
+Runs as the process `payer`.
 
 The traffic is the same whether the incident runs with its bug or with the fix.
 

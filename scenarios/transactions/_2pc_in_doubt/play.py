@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the 2pc-in-doubt incident.
 
-In this incident, a two-phase commit (2PC) coordinator crashes and leaves bank accounts locked.
-
 Workload: transfers at two banks.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the coordinator, its
-log and the crash point.
+The cases vary the coordinator, its log and the crash point.
 """
 
 from __future__ import annotations

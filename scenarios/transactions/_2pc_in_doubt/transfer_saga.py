@@ -1,8 +1,5 @@
 """Cross-bank transfers as sagas (`protocol=saga`): debit, then credit, and reverse the debit if the credit fails.
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
-
 There are no locks or votes. Between the steps, the money is in neither account; the total is only eventually
 consistent.
 

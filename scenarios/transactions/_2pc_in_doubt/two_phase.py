@@ -1,8 +1,5 @@
 """Two-phase commit across two banks: collect the votes, log the decision, and send it to both.
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
-
 A transfer is in doubt at a bank that has voted yes but has not received the decision. An in-doubt transfer is orphaned
 if this coordinator is not currently running it, for example because the transfer began before a crash.
 

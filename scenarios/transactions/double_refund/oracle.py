@@ -1,7 +1,5 @@
 """Oracle: check that the refund service issued every refund exactly once and confirmed it to the orchestrator.
 
-Part of the double-refund incident, in which a refund service crashes before responding, and the retry refunds twice.
-
 Each cancelled order needs two refunds, one for the goods and one for shipping. The oracle compares the ledger of the
 refund service (refundd) with the request history of the saga orchestrator (sagad).
 

@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the double-refund incident.
 
-In this incident, a refund service crashes before responding, and the retry refunds twice.
-
 Workload: 20 cancelled orders with two refunds each.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the retries, the
-idempotency key, and where the service stores the result for each key.
+The cases vary the retries, the idempotency key, and where the service stores the result for each key.
 """
 
 from __future__ import annotations

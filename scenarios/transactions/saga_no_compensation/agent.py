@@ -1,7 +1,6 @@
 """The travel agency: it publishes booking requests at a steady pace, then waits until all bookings are settled.
 
-Runs as the process `agent` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
-flight is never refunded.
+Runs as the process `agent`.
 
 This process is the same in the incident's broken and fixed variants. A booking is settled once it has both a ticket and
 a room, or has been rejected and has neither. The agency only publishes requests; the subscribers are responsible for

@@ -1,8 +1,5 @@
 """A SQLite store of numbered places (seats or rooms), used by the airline and the hotel.
 
-Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded.
-
 Invariants:
 - A booking's outcome, its place and its ledger entry commit in one transaction.
 - With `book(once=True)`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled.

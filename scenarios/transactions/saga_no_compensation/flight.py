@@ -1,7 +1,6 @@
 """The airline: it charges the customer through the payment service (payd), issues tickets and cancels them.
 
-Runs as the process `flight` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
-flight is never refunded.
+Runs as the process `flight`.
 
 In the broken variant of the incident, this process subscribes to booking requests and publishes an event for each
 booked flight (choreography). In the fixed variant, a saga orchestrator calls this process, and the calls are

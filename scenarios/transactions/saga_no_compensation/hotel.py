@@ -1,7 +1,6 @@
 """The hotel: it assigns rooms until it is full, then rejects bookings.
 
-Runs as the process `hotel` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
-flight is never refunded.
+Runs as the process `hotel`.
 
 Broken variant (choreography): this process subscribes to booked flights and publishes an event for each rejection.
 Fixed variant: a saga orchestrator calls this process, and repeating a call has no further effect.

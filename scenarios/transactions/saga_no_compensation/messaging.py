@@ -1,8 +1,5 @@
 """Code that the booking saga's services share: bus topics, the subscriber loop and payment calls.
 
-Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded.
-
 Settings:
     style: With "choreography" (as in the incident), each service subscribes to events and publishes its results. With
         "orchestrator" (the fix), only the orchestrator subscribes, and it calls the services directly.

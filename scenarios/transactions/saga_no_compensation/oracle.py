@@ -1,11 +1,7 @@
 """Oracle: check each booking across the ledgers of the payment service (payd), the airline and the hotel.
 
-Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded.
-
 A booking is a paid flight followed by a hotel room. If the hotel rejects the booking, the compensator (the process
-`comp`) must refund the payment and cancel the ticket. The process `coord` is the saga orchestrator. A ledger is a
-service's own record of what it did, such as its charges and refunds.
+`comp`) must refund the payment and cancel the ticket. The process `coord` is the saga orchestrator.
 
 Violations:
 - A customer whom the hotel rejected has no room but is still charged.

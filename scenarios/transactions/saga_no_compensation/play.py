@@ -1,11 +1,8 @@
 """The workload and the metamorphic test cases of the saga-no-compensation incident.
 
-In this incident, a travel booking fails at the hotel and the flight is never refunded.
-
 Workload: 30 bookings for 18 rooms.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how compensations
-(the flight refunds) are delivered and retried.
+The cases vary how compensations (the flight refunds) are delivered and retried.
 """
 
 from __future__ import annotations

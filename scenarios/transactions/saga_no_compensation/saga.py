@@ -1,8 +1,5 @@
 """A saga state machine, without I/O: run steps until one is rejected, then compensate in reverse order.
 
-Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded.
-
 A plan is the saga's list of steps, and a compensation is the action that undoes a step. A saga starts in the phase
 "forward" and ends in "done". If a step is rejected, the saga moves to "undoing" and ends in "undone" or "stuck".
 

@@ -1,7 +1,6 @@
 """The orchestrator's saga log: one key per saga in a replicated key-value store, one transaction per step.
 
-Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
-refunded. The incident's fix adds the orchestrator, which uses this log to resume sagas after a crash.
+The incident's fix adds the orchestrator, which uses this log to resume sagas after a crash.
 
 Invariants:
 - A saga's state is written only if the store still holds the preceding version. If two orchestrators advance the same

@@ -1,4 +1,4 @@
-"""The coordinator process (`coord`) of the saga-no-compensation incident, in which a flight is never refunded.
+"""The coordinator process (`coord`) of the saga-no-compensation incident.
 
 A saga books a flight and then a room. If the hotel is full, a *compensation* must undo the flight (see `saga.py`).
 - In the fixed variant, this process orchestrates each saga: it calls the services and saves the progress in a saga log.
@@ -54,7 +54,7 @@ async def main(process: Process) -> None:
 
 
 async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
-    """Reach the failpoint (a place where a fault can be injected) between a room rejection and the refund.
+    """Reach the failpoint between a room rejection and the refund.
 
     Both variants reach it, so that the same fault can crash this process in each.
     """

@@ -1,7 +1,6 @@
 """The compensator, which undoes a booked flight: it refunds the payment, then cancels the ticket.
 
-Runs as the process `comp` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
-flight is never refunded.
+Runs as the process `comp`.
 
 Broken variant (choreography): the hotel publishes a room-rejected event when it has no room. This process receives the
 event, but ignores it while the `compensation` setting is off. Fixed variant: the saga orchestrator (`sagad.py`) calls
