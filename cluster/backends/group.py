@@ -1,12 +1,10 @@
 """The interface through which the incident runner starts and controls the servers that an incident depends on.
 
-A *backend* is one such service, such as Redis. A `Group` controls its servers, such as a primary and its replicas. Each
-kind of backend is implemented by a module that is listed in `KINDS`. For each run, the runner:
+A `Group` controls a backend's servers, such as a primary and its replicas. Each kind of backend is implemented by a
+module that is listed in `KINDS`. For each run, the runner:
 1. Passes a `GroupSpec` to the module's `prepare` function, which returns the `Group`.
 2. Calls `Group.open`.
 3. For each server, forks the process that `Group.build_launch` describes, and calls `Group.wait_ready`.
-
-The runner can *freeze* a run, which stops the run's processes and its clock until it resumes.
 
 Invariants:
 - `prepare` only writes configuration. It starts no process and opens no socket.

@@ -1,7 +1,5 @@
 """Checks that the user's external servers are usable before a run starts.
 
-A *backend* is a service that the run depends on. It has a *kind*, such as etcd or Redis, and one or more servers.
-
 The checks run in a subprocess (`python -m cluster.backends.probe`), because client libraries do not survive a fork, and
 a DNS lookup cannot be cancelled.
 

@@ -1,11 +1,15 @@
 """Causal analysis of a traced run: the debugger's commands, `why` answers, diagrams and exports. Performs no I/O.
 
 Terms:
+- *Trace*: the record of a run, as a sequence of steps.
 - *Step*: one numbered event of a run, such as a delivery, a timer or the start of a fault.
 - *Turn*: one node handling one input, with the resulting state changes, messages and disk writes. A step has at most
-  one turn, except that a node that resumes from a pause handles all of its queued inputs in one step.
+  one turn, except that a node that resumes from a pause handles all of its queued inputs in one step. A turn's
+  *effects* are the state changes that other nodes can notice.
 - *Gap*: a period that is missing from a node's trace.
 - *Claim*: one checkable statement about the run. An answer is a list of claims, and each is rendered as one line.
+- *Pattern*: a search expression, such as `role leader`.
+- *Branch*: the original simulated run, or a variant in which the user changed something at one step.
 
 The modules of this package know only messages, losses, timers, faults and causality. Each protocol adds its claims,
 search patterns and questions through an `explainer.Explainer`: see the subpackages `raft`, `gossip` and `detector`.

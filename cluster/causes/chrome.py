@@ -1,8 +1,8 @@
 """Exports a trace as JSON in Chrome's Trace Event Format, which the Perfetto trace viewer displays as a timeline.
 
-Each node has a horizontal *track*. Each *turn*, the node's handling of one input, is a bar on that track, called a
-*slice*. A message is an arrow from the slice that sent it to the slice that received it. Leader terms and faults are
-slices too. Lost messages and invariant violations are *markers*, which have no duration.
+Each node has a horizontal *track*. Each turn is a bar on that track, called a *slice*. A message is an arrow from the
+slice that sent it to the slice that received it. Leader terms and faults are slices too. Lost messages and invariant
+violations are *markers*, which have no duration.
 
 Invariant: slices on a track never partly overlap. Perfetto attaches each end of an arrow to the innermost slice at that
 time, which must be the slice of the right turn.

@@ -1,7 +1,7 @@
-"""Converts the records of a trace to claims. A `Claim` is one line of the debugger's output, stored as data.
+"""Converts the records of a trace to claims.
 
-For example, a `Turn` (one node's handling of one input) becomes the claim "n2 receives RequestVote from n1 and votes
-for n1". A `Gap` (a period that is missing from a node's trace) becomes a claim that the trace is incomplete.
+For example, a `Turn` becomes the claim "n2 receives RequestVote from n1 and votes for n1". A `Gap` becomes a claim that
+the trace is incomplete.
 
 The run's protocols, such as Raft and gossip, add their own details through a `ProtocolSet`.
 """

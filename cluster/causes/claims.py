@@ -1,8 +1,7 @@
-"""The protocol-independent statements (*claims*) that make up the answer to the debugger's `why` command.
+"""The protocol-independent claims that make up the answer to the debugger's `why` command.
 
-Each claim is one line of the answer, stored as data. For example, `MessageLost` states that message m906 was lost
-because of a partition. A claim describes the run just after the numbered step in its `step` field ("this step"). A
-*turn* is one node's handling of one input.
+For example, `MessageLost` states that message m906 was lost because of a partition. A claim describes the run just
+after the step in its `step` field ("this step").
 
 Fields named `reason`, `command`, `evidence` or `observation` hold text for display, which is never parsed.
 

@@ -2,9 +2,6 @@
 
 Any line that is not a debugger command is parsed as a *lab command*: one that operators also use on a live cluster,
 such as `crash n3`. A syntax error raises `UsageError` with the column and what was expected there.
-
-A *step* is one numbered event of the run, and a *pattern* is a search expression such as `role leader`. A *branch* is
-an alternative continuation of a simulated run, for example with one message dropped.
 """
 
 from __future__ import annotations

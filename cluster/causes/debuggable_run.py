@@ -1,7 +1,7 @@
 """`DebuggableRun`: the interface through which the debugger reads a simulated run, a running lab or a recording.
 
-A run is a sequence of numbered steps. A simulated run computes them on demand, and can be forked into *branches*:
-alternative continuations from one step. A running lab or a recording has only the steps recorded so far.
+A simulated run computes its steps on demand, and can be forked into branches. A running lab or a recording has only the
+steps recorded so far.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """The base debugger, which navigates, searches, explains and exports a run without changing it.
 
-A run is a sequence of numbered steps, and the debugger is always at one of them. For example, `to role leader` moves to
-the next match of the search pattern `role leader`, and `why` then lists its causes. In commands, `877` is step 877 and
-`m906` is the message with id 906. A simulated run computes further steps whenever a command needs them.
-
-A `Claim` is one line of an explanation, stored as data. A `Reason` is a claim together with its rendered text.
+The debugger is always at one step of the run. For example, `to role leader` moves to the next match of the search
+pattern `role leader`, and `why` then lists its causes. In commands, `877` is step 877 and `m906` is the message with id
+906. A simulated run computes further steps whenever a command needs them.
 
 Subclasses add the commands that change a run, for example by forking a simulated run into alternative branches.
 """

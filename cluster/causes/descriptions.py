@@ -1,7 +1,6 @@
 """Describes single trace records for the diagram, searches and exports. The wording comes from `rendering`.
 
-A *turn* is one node's handling of one input. Its *effects* are the state changes that other nodes can notice, such as a
-new role. Its *protocol events* are other notable things that happened in it, such as the start of a suspicion.
+A turn's *protocol events* are notable things that happened in it besides its effects, such as the start of a suspicion.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
-"""Lays out a *trace*, the history of a run in numbered *steps*, as the rows of the debugger's sequence diagram.
+"""Lays out a trace as the rows of the debugger's sequence diagram.
 
 Related messages share a row: for example, the four vote requests of one broadcast, even if other messages arrived
 between them. Rows of unimportant messages, such as heartbeats, are marked as collapsible. The `folding` module
 collapses them later.
-
-A `Turn` is one node's handling of one input, such as a message or a timer.
 
 Invariants:
 - Every received or lost message is in exactly one row.

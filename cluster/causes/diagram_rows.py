@@ -33,7 +33,7 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
 
     Attributes:
         messages: Message ids, in the order in which the messages were received or lost.
-        turns: One `Turn` (a node's handling of one input) for each received message or local event in the row.
+        turns: One `Turn` for each received message or local event in the row.
         events: In an `EXTERNAL_EVENT` row, the faults, process state changes and violations.
         message_kind: The kind of all messages in the row.
         folded_rows, count_by_kind, lost_count: In a `FOLD` row, the collapsed rows and their message counts.

@@ -1,11 +1,6 @@
 """`Explainer`: the interface through which a protocol, such as Raft or gossip, plugs into the debugger.
 
-The debugger reads a trace of numbered steps. For example, Raft's explainer lets the user search the trace for
-`role leader` and ask `why commit 21`.
-
-- A `Turn` is one node's handling of one input, such as a message or a timer. Most steps consist of one turn.
-- A `Pattern` is a parsed search, such as `role leader` or `commit 21`.
-- A `Claim` is one line of an answer, such as "n2 votes for n1".
+For example, Raft's explainer lets the user search the trace for `role leader` and ask `why commit 21`.
 
 To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
 explainer in the trace's `ProtocolSet`.

@@ -1,7 +1,6 @@
 """`LoggedRun`: the base class through which the debugger reads a live lab or a recording.
 
-A lab is a local cluster of real processes. Unlike a simulation, a lab or a recording offers only the events that were
-logged so far. The list of these events is the *trace*, and each numbered event is a *step*.
+Unlike a simulation, a lab or a recording offers only the events that were logged so far.
 """
 
 from __future__ import annotations
@@ -18,8 +17,8 @@ from cluster.core.types import Micros
 class LoggedRun(ABC):
     """Implements the debugger's `DebuggableRun` interface from a trace and the times of its steps.
 
-    Simulated runs implement the same interface. They compute steps on demand and can be forked into named *branches*.
-    A logged run can do neither, so the members for simulating and forking are constants or no-ops here.
+    Simulated runs implement the same interface. They compute steps on demand and can be forked into named branches. A
+    logged run can do neither, so the members for simulating and forking are constants or no-ops here.
     """
 
     # An unforked run is the branch named "a". It has no parent, and no command created it.

@@ -1,7 +1,5 @@
 """Exports the trace of a cluster's run as a Mermaid sequence diagram, which GitHub renders in Markdown files.
 
-A *step* is one numbered event of the run. A *turn* is one node's handling of one input, such as a message.
-
 - Heartbeats, their responses and gossip are omitted, unless they change the receiver's role or leader or make it remove
   log entries. A note counts the omitted messages.
 - GitHub renders at most `CHARACTERS_MAX` characters, so a longer diagram is cut short and ends with a note.

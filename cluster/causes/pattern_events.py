@@ -1,7 +1,4 @@
-"""`EventType`: declares an event that the user can search for, such as the commit in `find commit 21`.
-
-The words after `find` are a *search pattern*. The debugger looks for a match in the trace, its record of the run.
-"""
+"""`EventType`: declares an event that the user can search for, such as the commit in `find commit 21`."""
 
 from __future__ import annotations
 

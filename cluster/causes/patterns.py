@@ -2,9 +2,6 @@
 
 For example, `to RequestVote from n4` goes to the next delivery of a vote request from n4, and `find crash` lists the
 crashes. The module `pattern_parser` defines the syntax.
-
-A trace is a sequence of numbered steps. At a step, a fault begins or a node handles one or more inputs. The handling of
-one input is a `Turn`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """`ProtocolSet`: gives the debugger one interface to all protocols of a run, such as Raft and gossip.
 
-Each protocol supplies an `Explainer`, a plug-in that declares its messages and state and explains its behaviour. A
-`Turn` is one node's handling of one input, and a `Claim` is one line of the debugger's output.
+Each protocol supplies an `Explainer`, a plug-in that declares its messages and state and explains its behaviour.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Converts the answer to the debugger's `why` command into printable lines.
 
-An answer is a *chain* of *claims*: checkable statements about the run, such as "n2 voted for n1", that together explain
-an event. Each claim becomes one line, which is a `Reason`.
+An answer is a *chain* of claims that together explain an event. Each claim becomes one line, which is a `Reason`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Renders claims, the statements of a `why` answer, as English text. The wording depends only on the claim.
+"""Renders claims as English text. The wording depends only on the claim.
 
 The functions marked `singledispatch` are extension points: each protocol registers the text of its own claims,
-messages, inputs and effects with them. A *turn* is one node's handling of one input, and its *effects* are the changes
-that other nodes can notice.
+messages, inputs and effects with them.
 """
 
 from __future__ import annotations

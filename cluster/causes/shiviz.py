@@ -1,6 +1,6 @@
 """Exports a trace as a log for ShiViz, a viewer of space-time diagrams (Beschastnikh et al. 2016).
 
-Each exported event is one *turn*: one node's handling of one input. It takes two lines, its text and its vector clock.
+Each exported event is one turn. It takes two lines, its text and its vector clock.
 
 - ShiViz requires each node to number its events from 1 without gaps, so the clocks count only exported turns.
 - Background messages, such as gossip, do not advance the receiver's clock. Otherwise ShiViz would draw them as arrows.

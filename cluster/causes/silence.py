@@ -1,7 +1,6 @@
 """Finds why one node received nothing from another, for `why` answers about any protocol.
 
-The possible causes are lost or delayed messages, and process, clock or disk faults. A *gap* is a period that is missing
-from a node's trace. A *claim* is one line of the answer, and a *step* is one numbered event of the run.
+The possible causes are lost or delayed messages, and process, clock or disk faults.
 
 A fault is listed only if it lost or delayed one of the messages, or affected the process, clock or disk of one of the
 nodes at the time. Faults are not ranked.

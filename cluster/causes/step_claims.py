@@ -1,7 +1,4 @@
-"""Lists what happened at one step of a trace, for the debugger's output.
-
-Each `Claim` is one line, such as "n1 sends RequestVote to n2". A `Turn` is one node's handling of one input.
-"""
+"""Lists what happened at one step of a trace, for the debugger's output."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`StepTimes`: the time of each step in the debugger's trace of a running cluster.
 
-A *step* is one numbered event of the trace. The times of old steps can be discarded to keep memory bounded.
+The times of old steps can be discarded to keep memory bounded.
 """
 
 from __future__ import annotations

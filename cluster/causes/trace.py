@@ -1,7 +1,7 @@
 """Stores the trace of a run, and indexes it for the debugger's queries, such as "what was n1's term at step 500?"
 
-A run is a sequence of numbered steps. The trace holds, for each step:
-- Turns. In a `Turn`, one node handles one input. It may send messages and change fields such as its role or term.
+The trace holds, for each step:
+- Turns.
 - Lost messages.
 - External events: faults, process state changes and invariant violations.
 

@@ -1,4 +1,4 @@
-"""Small queries on turns that several protocols share. A `Turn` is one node's handling of one input."""
+"""Small queries on turns that several protocols share."""
 
 from __future__ import annotations
 

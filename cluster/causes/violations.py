@@ -1,7 +1,7 @@
 """Lists the invariant violations in a run's trace, and explains one of them for the debugger's `why violation`.
 
 A checker reports a violation with a one-line summary. It may add a *proof*: a list of items such as "n1 became leader
-in term 3" and "n2 became leader in term 3". A `Claim` is one line of the debugger's answer.
+in term 3" and "n2 became leader in term 3".
 """
 
 from __future__ import annotations

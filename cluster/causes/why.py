@@ -1,10 +1,7 @@
 """Builds the causal chains with which the debugger's `why` command explains a node's action.
 
-A trace is a sequence of numbered *steps*. A step may contain *turns*. In a turn, one node handles one input, such as a
-message or a timer. A *gap* is a period that is missing from a node's trace.
-
-A chain is a list of *claims*, each of which is one line of the answer. It leads from a turn back to a timer, client,
-operator, fault or gap. A chain always ends, because each cause is older than its effect.
+A chain is a list of claims. It leads from a turn back to a timer, client, operator, fault or gap. A chain always ends,
+because each cause is older than its effect.
 """
 
 from __future__ import annotations

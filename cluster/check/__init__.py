@@ -16,6 +16,7 @@ Terms, mostly those of Jepsen, Knossos and Porcupine:
 - *Mutation*: a write, CAS or append.
 - *Model*: the operations that a key supports. A *register* supports read, write and CAS.
 - *Absent*: the value (None) of a key that does not exist.
-- *Culprit*: the operation that cannot be linearized.
+- *Witness*: a few operations that prove a violation. Its *culprit* is the operation that cannot be linearized.
+- *EDN*: the Clojure data notation of Jepsen histories.
 - `f`: an operation's function ("read", "write", "cas" or "append"), as in Jepsen.
 """

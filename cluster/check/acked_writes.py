@@ -1,8 +1,7 @@
 """Checks that acknowledged writes are still present.
 
-Each *slot* is a key with a single writer that writes increasing sequence numbers, so the last acknowledged number
-covers all earlier ones. A slot has lost a write if it is empty or holds a lower number. A higher number is not a loss:
-it comes from a write that took effect but was never acknowledged.
+The last acknowledged number of a slot covers all earlier ones. A slot has lost a write if it is empty or holds a lower
+number. A higher number is not a loss: it comes from a write that took effect but was never acknowledged.
 """
 
 from __future__ import annotations

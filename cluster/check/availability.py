@@ -1,7 +1,5 @@
 """Measures unavailability from a client history.
 
-The history records each operation's invocation and its completion: `ok` (success), `fail` or `info` (unknown outcome).
-
 A *gap* is a period in which clients send requests but no operation succeeds:
 - A gap starts at an `ok` if other operations are still pending, and otherwise at the next invocation.
 - A gap ends at the next `ok`, never at a `fail` or `info`.

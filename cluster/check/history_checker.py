@@ -88,8 +88,8 @@ def check_history(
     Args:
         steps_max: The limit on the steps of all depth-first searches together. A small allowance per operation is
             added. Keys that are undecided at the limit are reported as unknown.
-        initial: The initial value of every key as text in EDN (Jepsen's data format). None means that the keys start
-            absent. With `UNSTATED`, the possible initial values are inferred from the history.
+        initial: The initial value of every key as text in EDN. None means that the keys start absent. With `UNSTATED`,
+            the possible initial values are inferred from the history.
         strict: Whether a warning makes the verdict "invalid".
 
     Raises:

@@ -3,8 +3,7 @@
 For example, it reports a read that returns 1 although a later write of 2 completed before the read began. Each key is a
 register with read, write and compare-and-set, and starts absent (None).
 
-The caller feeds *records* to a `LiveChecker`. A record (`HistoryLine`) is the invocation or the completion of an
-operation. Each key has its own `IncrementalChecker`.
+The caller feeds records (`HistoryLine`) to a `LiveChecker`. Each key has its own `IncrementalChecker`.
 
 Invariants:
 - A violation names the first completion that cannot be linearized, and lists the key's operations that led up to it.

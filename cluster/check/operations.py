@@ -1,9 +1,7 @@
 """Pairs the entries of a history file into operations, grouped by key, for the linearizability checker.
 
-An *entry* is one invocation or completion. For example, the entries "process 0 invokes a read of x" and "process 0 gets
-1" become one `Operation`. The outcome is `ok` (the operation took effect), `fail` (it had no effect) or `info`
-(unknown). Each key can be checked by itself, because a history is linearizable if the history of every key is (Herlihy
-& Wing 1990, theorem 1).
+For example, the entries "process 0 invokes a read of x" and "process 0 gets 1" become one `Operation`. Each key can be
+checked by itself, because a history is linearizable if the history of every key is (Herlihy & Wing 1990, theorem 1).
 
 A `reset` entry reports that the fault injector emptied the store. From then on, each key is treated as a new key that
 starts absent: `"x"` becomes `"x" after reset 1`.
@@ -48,7 +46,7 @@ _REFUSAL_CODE = re.compile(r'[\[:"]*(?:precondition-failed|key-does-not-exist)(?
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
-    """An invocation and its completion. Values are text in EDN, Jepsen's data notation; None means absent.
+    """An invocation and its completion. Values are text in EDN; None means absent.
 
     Attributes:
         number: The operation's index among all operations, in invocation order.

@@ -1,8 +1,7 @@
-"""The clock that all processes of a lab (a local cluster) share. The user can freeze it or slow it down.
+"""The clock that all processes of a lab share. The user can freeze it or slow it down.
 
-For example, an election timeout with 100 ms left still has 100 ms left after a one-minute freeze. There are two times:
-- *Machine time* is the machine's monotonic clock, which never stops. Event timestamps use it.
-- *Lab time* is the time of this clock. Nodes and clients use it for every timeout, lease and delay.
+For example, an election timeout with 100 ms left still has 100 ms left after a one-minute freeze. Event timestamps use
+machine time. Nodes and clients use lab time, the time of this clock, for every timeout, lease and delay.
 
 The lab's supervisor process records each change of speed in a memory-mapped file, the *page*. The other processes read
 the page to convert machine time to lab time.

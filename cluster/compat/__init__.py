@@ -7,6 +7,8 @@ For example, `import cluster.check.judge` still works although that module is no
 
 Invariant: the hooks run, and load the table, only after a normal lookup has failed. An old name therefore never shadows
 a current name.
+
+An *adapter* is a wrapper that implements an old signature or behaviour with the current code.
 """
 
 from __future__ import annotations

@@ -75,7 +75,7 @@ def _locate_member(key: str) -> tuple[str, str]:
 
 
 def _has_adapter(key: str, call: table.Call) -> bool:
-    """Return whether the entry's old name resolves to a wrapper (*adapter*) that converts old calls."""
+    """Return whether the entry's old name resolves to an adapter."""
     module, _, name = key.partition(":")
     is_old_name = key in table.NAMES or isinstance(import_module(module), MovedModule)
     return is_old_name and "." not in name and not can_patch_constructor(_resolve_current(key), call)

@@ -24,8 +24,7 @@ T = TypeVar("T")
 class OldMember:
     """A descriptor that forwards the old name of an attribute, method or property to `target`.
 
-    `target` is the member's current name. If there is no direct successor, it is the `module:name` of an *adapter*: a
-    function or property that implements the old behaviour.
+    `target` is the member's current name. If there is no direct successor, it is the `module:name` of an adapter.
     """
 
     def __init__(self, target: str) -> None:

@@ -4,8 +4,8 @@ For example, the old name `cluster.backends.etcd.port.Wrote` resolves to the cla
 import hooks in `cluster.compat` call this module when a normal lookup has failed. The old names are listed in
 `cluster.compat.table`, under *keys* of the form "module:name".
 
-If the parameters of a function or class have changed too, the result is an *adapter*: a wrapper that accepts the old
-arguments and calls the current object. A `table.Call` describes how the parameters have changed.
+If the parameters of a function or class have changed too, the result is an adapter. A `table.Call` describes how the
+parameters have changed.
 """
 
 from __future__ import annotations

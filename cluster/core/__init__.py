@@ -13,7 +13,8 @@ Node processes and the simulator run this same code. Start with `replica`, which
 Invariants:
 - No code in this package uses a clock, socket, disk, logger, global random state or asyncio.
 - Time (`now`, in integer microseconds) and the random number generator are passed in as arguments.
-- A state machine returns effects, such as sends and disk writes. The runtime that drives it performs them.
+- A state machine takes one *input* at a time and returns *effects*, such as sends and disk writes. The *runtime* that
+  drives it (a node process or the simulator) performs them in order.
 
 Citations: a bare "§5.2" refers to the Raft paper (Ongaro & Ousterhout 2014), "thesis §9.6" to Ongaro's thesis (2014).
 """

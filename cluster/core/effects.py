@@ -1,9 +1,8 @@
 """The inputs that a node's state machine (`Replica.handle`) accepts, and the effects that it returns.
 
-An *effect* is an action, such as a send or a disk write, for the *runtime* (a node process or the simulator) to
-perform in order. A `Persist` may complete asynchronously; the runtime then passes in `Persisted`.
-All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
-The field names of the inputs are stored in recordings and enter the simulator's trace hash, so they must not change.
+A `Persist` may complete asynchronously; the runtime then passes in `Persisted`. All types are plain data without
+reference cycles, so they opt out of garbage collector tracking (`gc=False`). The field names of the inputs are stored
+in recordings and enter the simulator's trace hash, so they must not change.
 """
 
 from __future__ import annotations
@@ -36,8 +35,8 @@ class FromGossip(msgspec.Struct, frozen=True, gc=False):
 class FromClient(msgspec.Struct, frozen=True, gc=False):
     """A client request. The runtime chooses `token` and uses it to route the reply.
 
-    A *watch* is a request with many replies. The client confirms the replies with `Acknowledge`, and cancels the watch
-    with `Unwatch`. These two operations use the watch's token, and get no reply.
+    The client confirms the replies of a watch with `Acknowledge`, and cancels the watch with `Unwatch`. These two
+    operations use the watch's token, and get no reply.
     """
 
     token: int

@@ -79,7 +79,7 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Failure detector settings (Hayashibara 2004). The defaults are Akka's, scaled to our heartbeat interval.
 
-    `decider` names the algorithm that convicts nodes (marks them down). The other algorithms run only for comparison.
+    `decider` names the algorithm that convicts nodes. The other algorithms run only for comparison.
     """
 
     decider: str = "akka"  # "akka" | "normal" | "cassandra" | "timeout"

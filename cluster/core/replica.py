@@ -1,8 +1,6 @@
 """A complete node: Raft, the key-value store, gossip and failure detection behind `Replica.handle`. Performs no I/O.
 
-`handle` takes one *input*, such as a message or a timer tick, and returns *effects* for the caller to perform, such as
-sends and disk writes. Internally, Raft returns the output for each input as a `Ready`, as in etcd. Gossip likewise
-returns a `GossipReady`.
+Internally, Raft returns the output for each input as a `Ready`, as in etcd. Gossip likewise returns a `GossipReady`.
 
 A *token* is the number that identifies a client request and routes its reply.
 

@@ -1,11 +1,10 @@
-"""Combines the ring store (a Cassandra-style database), gossip and the failure detector into one state machine.
+"""Combines the ring store, gossip and the failure detector into one state machine.
 
 The three components never call each other: only this module passes data between them. For example, gossip delivers a
-peer's heartbeats to the failure detector, and the detector's suspicions go to the store. Gossip also carries *ring
-entries*, each of which holds one node's status in the *ring* (the cluster membership).
+peer's heartbeats to the failure detector, and the detector's suspicions go to the store. Gossip also carries ring
+entries.
 
-A node can start with a *shadow round*, in which it learns the current ring from known nodes, its *seeds*. It neither
-serves requests nor gossips until that round has finished.
+A node can start with a shadow round. It neither serves requests nor gossips until that round has finished.
 
 Invariant: after a process pause, the failure detector is notified before any input that was queued during the pause.
 """

@@ -6,8 +6,7 @@ On a TCP connection, the accepting side sends `Challenge`, and the connecting si
 side then sends `Accepted` or closes the connection. Unix sockets are in a directory with mode 0700 and skip the
 handshake.
 
-The *secret* is a key that all processes of one lab (a local cluster) share. A node's *epoch* increases each time its
-process starts. Key-value clients have no epoch, and send 0 in that field.
+The *secret* is a key that all processes of one lab share. Key-value clients have no epoch, and send 0 in that field.
 
 Invariants:
 - Input is untrusted. Malformed, oversized or unsigned data raises `ProtocolError` and no other exception.

@@ -2,5 +2,5 @@
 
 A node is a `Replica` (the pure Raft, gossip, failure detector and key-value state machines in `cluster.core.replica`)
 plus the sockets, disk and timers that it needs. `process` is the entry point, `node` assembles the parts, and `driver`
-runs the replica. A node's *epoch* is a number that increases each time its process starts.
+runs the replica.
 """

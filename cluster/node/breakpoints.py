@@ -3,7 +3,7 @@
 A breakpoint is a pattern that matches in one of two ways:
 - It matches an incoming message. The node stops before it handles that message.
 - It matches something that the node did, such as changing its role. The node stops before the next input. These
-  patterns are tested against *turns*. A turn is the record of how the node handled one input.
+  patterns are tested against turns.
 
 The node's driver takes batches of inputs from an `Inbox`. It wraps the inbox in a `BreakpointInbox` only when
 breakpoints are needed, so other nodes have no overhead.

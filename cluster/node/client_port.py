@@ -6,7 +6,7 @@ right client connection (session).
 Invariants:
 - A rejected request gets the reply "fail", and has definitely had no effect.
 - In-flight requests are limited per client. The node stops reading from a client that does not read its replies.
-- A *watch* is a request with many replies. It is in flight until its last reply or until its client disconnects.
+- A watch is in flight until its last reply or until its client disconnects.
 - The replies that one step (one batch of the node's inputs) produces for a client are sent in one write, and in one
   frame if they fit.
 """

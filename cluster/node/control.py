@@ -1,14 +1,14 @@
-"""A node's connection to the *supervisor*, the process that controls the lab (the local test cluster).
+"""A node's connection to the supervisor.
 
 The node receives faults and commands over this connection, and sends two kinds of telemetry:
-- *Events*, such as "n1 became leader", are queued in order. When the queue is full, further events are dropped, and a
+- Events, such as "n1 became leader", are queued in order. When the queue is full, further events are dropped, and a
   `TelemetryLost` event reports how many.
 - The node's *state* is reported periodically. Only the newest unsent state is kept.
 
 Events about commit and apply progress are frequent, and only the lab's correctness checkers read them. These *checker
 events* are buffered briefly, so that several share one message.
 
-While the debugger traces the lab, the node also sends *turn reports*, which record how it handled each input.
+While the debugger traces the lab, the node also sends turn reports.
 
 Invariant: EOF on this connection ends the process immediately, so no node outlives its supervisor.
 """
@@ -173,7 +173,7 @@ class ControlLink(asyncio.Protocol):
     # ---- the connection
 
     def send_hello(self, epoch: int) -> None:
-        """Send the first frame, which identifies this node by its name and epoch (which increases at each restart)."""
+        """Send the first frame, which identifies this node by its name and epoch."""
         self._write(Hello("node", self._node, epoch))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

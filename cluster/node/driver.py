@@ -1,6 +1,6 @@
-"""Runs a node's `Replica` (its protocol state machines, which do no I/O) on the event loop.
+"""Runs a node's `Replica` on the event loop.
 
-The driver passes each input to the replica, and performs the *effects* that the replica returns. For example, a leader
+The driver passes each input to the replica, and performs the effects that the replica returns. For example, a leader
 turns a client's write into messages to its followers and a disk write. The work is done in *steps*:
 1. Read the clock. If a long gap shows that the process was paused, notify the replica before anything else.
 2. Handle the queued inputs.
@@ -67,13 +67,12 @@ class Driver:
 
     Times are named after their clock:
     - `machine_us`: the machine's monotonic clock.
-    - `lab_us`: the clock that the whole cluster shares. It stops while the user has frozen the cluster.
+    - `lab_us`: lab time.
     - `node_us`: lab time with this node's injected skew and drift. The replica sees only this clock.
 
     Args:
-        epoch: Identifies this process of the node. It increases at each restart.
         pause_gap_us: A longer gap between two readings of lab time means that this process was paused.
-        shim: Applies the *fault plan*, the list of active injected faults, to this node's messages.
+        shim: Applies the fault plan to this node's messages.
         control: The connection to the lab's supervisor process, which receives the telemetry.
         on_internal_error: Called with an unexpected exception from a step.
         heartbeat_log: Collects the arrival times of the peers' heartbeats for telemetry, or None.

@@ -1,7 +1,7 @@
-"""Applies the fault plan (the lab's active faults) to a node's incoming and outgoing messages.
+"""Applies the fault plan to a node's incoming and outgoing messages.
 
 The shim sits between the transport and the sockets, so network faults need no firewall rules or privileges. It reads no
-clock: the caller supplies the time. A *link* is one direction between two nodes, such as from n1 to n2.
+clock: the caller supplies the time.
 
 Invariants:
 - A partition is enforced at both ends, and again when a delayed message is released. Other faults apply at the sender.

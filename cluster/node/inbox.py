@@ -9,7 +9,7 @@ Invariants:
 - When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
   are counted.
 - Disk completions are never dropped. They cannot accumulate, because each replaces the previous one.
-- Cancellations of a *watch* (a client's subscription to changes) are never dropped. The number of watches is limited.
+- Cancellations of a watch are never dropped. The number of watches is limited.
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ NONCE_BYTES: Final = 16
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """A node's name and epoch (which increases at each restart), with the addresses and shared secret of its lab."""
+    """A node's name and epoch, with the addresses and shared secret of its lab."""
 
     node: NodeId
     epoch: int

@@ -1,7 +1,6 @@
 """Assembles a node from a replica, a clock, storage, sockets and the control connection.
 
-The *replica* holds the node's protocol state machines, and the *driver* runs it on the event loop. The *control
-connection* leads to the supervisor, the process that controls the lab.
+The *driver* runs the replica on the event loop. The *control connection* leads to the supervisor.
 
 Invariants:
 - The control connection is opened before the disk is read, so that every failure reaches the supervisor.

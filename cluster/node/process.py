@@ -1,4 +1,4 @@
-"""The entry point of a node process, which the zygote (the lab's fork server) forks.
+"""The entry point of a node process, which the zygote forks.
 
 Exit codes:
     0  Asked to stop, or the supervisor disconnected.

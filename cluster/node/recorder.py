@@ -1,8 +1,7 @@
 """Records the debugger's trace on a live node, and sends it to the lab's supervisor process in batches.
 
-A *turn* is the handling of one input by the node's `Replica` (its protocol state machines). For example, in one turn a
-follower receives a vote request, updates its term and sends its vote. The trace has one *report* for each turn, and one
-for each dropped message. `cluster.telemetry.turn_reports` defines their format.
+The trace has one *report* for each turn, and one for each dropped message. `cluster.telemetry.turn_reports` defines
+their format.
 
 The recorder wraps the replica only while recording is on, so there is no overhead at other times.
 

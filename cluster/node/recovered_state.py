@@ -8,10 +8,10 @@ from cluster.core.raft.messages import Entry, HardState, Snapshot
 
 
 class RecoveredState(msgspec.Struct, frozen=True):
-    """The recovered hard state (Raft's persistent term and vote), log entries and snapshot.
+    """The recovered hard state, log entries and snapshot.
 
     Attributes:
-        torn_bytes: The size of the torn write (a last write that a crash left incomplete) that was discarded.
+        torn_bytes: The size of the torn write that was discarded.
         base: The index and term of the entry before `entries`.
         committed: The index and term of the newest entry known to be committed.
     """

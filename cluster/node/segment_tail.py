@@ -1,4 +1,4 @@
-"""Durable appends to the newest segment (a preallocated file) of a write-ahead log. All calls block.
+"""Durable appends to the newest segment of a write-ahead log. All calls block.
 
 Where the file system allows it, whole blocks are written with `O_DIRECT | O_DSYNC`, in one system call. Elsewhere
 each append is a write followed by a sync, which takes twice the CPU time.

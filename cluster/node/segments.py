@@ -1,7 +1,6 @@
 """Manages the files of one write-ahead log: recovery, appends, segment rollover and compaction. All calls block.
 
-The log is a sequence of preallocated files, called segments. A `Persist` is one write request from Raft, and a *torn
-write* is a last write that a crash left incomplete.
+A `Persist` is one write request from Raft.
 
 Invariants:
 - A damaged log is rejected, with a hint on how to use its readable part.

@@ -1,7 +1,7 @@
-"""Starts a controlling process: the *supervisor* of a local cluster (a lab), or the *runner* of an incident.
+"""Starts a controlling process: the supervisor of a lab or the runner of an incident.
 
 The process reads one request (the spec of what to run) on standard input, and writes one response on standard output
-once it has started. Each is sent as a *frame*: a length-prefixed message.
+once it has started. Each is sent as a frame.
 
 Invariants:
 - The process has its own POSIX session. Ctrl-C reaches only the UI process, which then detaches in an orderly way.

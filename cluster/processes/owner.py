@@ -1,8 +1,6 @@
 """The process owner: starts, signals and shuts down the children of one zygote, and explains their exits.
 
-The zygote is the helper process that forks the children and reports their state changes (see `zygote`). This module
-serves both labs (interactive local clusters) and incident reproductions. Policy, such as when to restart a process, is
-up to the caller.
+This module serves both labs and incident reproductions. Policy, such as when to restart a process, is up to the caller.
 
 Invariants:
 - Processes are addressed by name. Pids are used only for display, and to kill the children if the zygote is gone.

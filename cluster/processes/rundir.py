@@ -1,7 +1,7 @@
 """Creates, finds and removes *run directories*: the private, temporary directory in which a lab keeps its files.
 
-A *lab* is a running local cluster. A user's run directories share a parent directory, the *base*. For example, a lab
-with the run directory `/tmp/faultline-1000/101530-9f2c` has the base `/tmp/faultline-1000`.
+A user's run directories share a parent directory, the *base*. For example, a lab with the run directory
+`/tmp/faultline-1000/101530-9f2c` has the base `/tmp/faultline-1000`.
 
 Invariants:
 - Only the current user can access a run directory (mode 0700, not a symlink), because access reveals the lab's secret.

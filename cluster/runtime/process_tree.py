@@ -8,7 +8,7 @@ a number that its descendants inherit. (On Linux, it is stored in an unused reso
 group, the marked processes, and their descendants.
 
 Invariants:
-- A mark is unique to one leader of one lab (a running cluster), so no unrelated process carries it.
+- A mark is unique to one leader of one lab, so no unrelated process carries it.
 - No PID is kept between calls, and a process is signalled only if its start time shows that its PID was not reused.
 """
 

@@ -1,4 +1,4 @@
-"""Drives a lab (a live local cluster) unattended: follows its events, waits for conditions, and derives a verdict.
+"""Drives a lab unattended: follows its events, waits for conditions, and derives a verdict.
 
 A run ends with the *final check*: all faults are healed, and the lab verifies that no acknowledged write was lost.
 """

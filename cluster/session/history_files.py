@@ -1,8 +1,4 @@
-"""Checks a client history with the checker of its workload.
-
-A *history* is a log with one entry for the invocation and one for the result of each client operation. The *workload*,
-such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
-"""
+"""Checks a client history with the checker of its workload."""
 
 from __future__ import annotations
 

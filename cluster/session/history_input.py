@@ -1,7 +1,4 @@
-"""Opens a client history, the log of the clients' operations, from a file, standard input, a string or a recording.
-
-A *recording* is a saved lab session, which includes the client history.
-"""
+"""Opens a client history from a file, standard input, a string or a recording."""
 
 from __future__ import annotations
 

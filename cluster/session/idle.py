@@ -1,4 +1,4 @@
-"""A placeholder for a `Session`, the UI's connection to a lab (a local cluster), for when no lab is running."""
+"""The `Session` to use when no lab is running."""
 
 from __future__ import annotations
 

@@ -1,12 +1,11 @@
 """Writes a lab's output files: the recording and the client history.
 
-The *client history* has one line for the invocation and one for the result of each client operation. `HistoryFile`
-writes it as JSON lines. `Journal` writes the *recording* (`--record`), which holds the same history together with the
-lab's events and the debugger's trace (see `recording_format`).
+`HistoryFile` writes the history as JSON lines. `Journal` writes the recording (`--record`), which holds the same
+history together with the lab's events and the debugger's trace (see `recording_format`).
 
 Invariants:
 - A failed write never stops a lab. If the disk is full, for example, the writer stops and reports a warning.
-- A recording that is truncated at any point is readable up to its last complete *frame* (length-prefixed block).
+- A recording that is truncated at any point is readable up to its last complete frame.
 - A file is never overwritten. Its writer locks it, if the file system supports locks.
 """
 

@@ -1,9 +1,7 @@
 """A client that is attached to a running lab: it submits commands and receives the lab's events.
 
-The client connects to the *supervisor*, the process that controls the lab, over a Unix socket. For example,
-`submit("crash n1")` returns a request number, and `events()` later yields the command's result and the crash.
-
-A client that may submit commands is an *operator*, and one that may not is an *observer*.
+The client connects to the supervisor over a Unix socket. For example, `submit("crash n1")` returns a request number,
+and `events()` later yields the command's result and the crash.
 
 Invariants:
 - `initial` is the lab's state at the time of attaching, and `events()` continues from it without a gap.
@@ -172,7 +170,7 @@ class LiveSession:
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         """Pass the debugger's data to `on_trace`: breakpoint hits, and batches of the trace.
 
-        The *trace* records the inputs that each node handles. The command `messages on` enables it.
+        The command `messages on` enables the trace.
         """
         self._connection.on_trace = on_trace
         self._connection.send(CONTROL, SubscribeTrace())

@@ -1,12 +1,12 @@
-"""Executes debugger commands on a running lab (a local cluster of real processes) instead of a simulation.
+"""Executes debugger commands on a running lab instead of a simulation.
 
 The lab is frozen between commands, so inspecting it causes no election or timeout. For example, `to VoteResponse`
 resumes the lab until a node is about to handle a `VoteResponse`, and then freezes it again. That message is now *held*,
-and the user can drop it. The argument `VoteResponse` is a *pattern*. A *breakpoint* is a pattern that stays set for
-later commands.
+and the user can drop it. The argument `VoteResponse` is a pattern. A *breakpoint* is a pattern that stays set for later
+commands.
 
-While the lab runs, the nodes report what they do. Their reports form the *trace*, a sequence of *steps* such as the
-delivery of a message. Commands such as `why` can read earlier steps, but the lab cannot return to them.
+While the lab runs, the nodes report what they do. Their reports form the trace. Commands such as `why` can read earlier
+steps, but the lab cannot return to them.
 """
 
 from __future__ import annotations

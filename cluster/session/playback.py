@@ -1,8 +1,8 @@
 """Replays a lab's recording through the same interface as a live lab (`Session`), with seeking and speed control.
 
-Applying the recorded events in order builds the *view*: the state of the lab at the playback time. The events stay in
-the file, and only a limited number of earlier views are kept, as *checkpoints*. For example, a seek to event 1,200
-starts from the checkpoint at event 1,000 and applies the next 200 events.
+Applying the recorded events in order builds the view at the playback time. The events stay in the file, and only a
+limited number of earlier views are kept, as *checkpoints*. For example, a seek to event 1,200 starts from the
+checkpoint at event 1,000 and applies the next 200 events.
 
 A place in the recording is given either as a *playback time*, measured from the beginning of the recording, or as an
 *event count*, the number of events that have been applied to the view.
@@ -157,8 +157,7 @@ class Playback:
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         """Move to the start of the next chapter, or of the previous one if `chapters` is negative, and pause.
 
-        A *chapter* is a section of the recording with one cause, such as a fault, and its consequences. If there is no
-        further chapter, move to the end or the beginning of the recording.
+        If there is no further chapter, move to the end or the beginning of the recording.
         """
         begins = [chapter.event_count for chapter in self.recording.outline.chapters]
         later = [count for count in begins if count > self._event_count]

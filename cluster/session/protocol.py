@@ -1,4 +1,4 @@
-"""`Session`: the interface through which a UI sends commands to a lab (a local test cluster) and receives its events.
+"""`Session`: the interface through which a UI sends commands to a lab and receives its events.
 
 Implementations connect to a live lab, replay a recording, or act as a placeholder while no lab is running.
 

@@ -1,7 +1,6 @@
-"""Loads the recording of a lab (a local cluster) for the debugger.
+"""Loads the recording of a lab for the debugger.
 
-The debugger inspects the *trace*: the inputs that each node handled and the messages that it sent. Built-in nodes
-record a trace only after the command `messages on`.
+Built-in nodes record a trace only after the command `messages on`.
 """
 
 from __future__ import annotations

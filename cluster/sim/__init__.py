@@ -6,9 +6,7 @@ Terms:
 - *Setup*: all inputs of a run, including the seed (`setup.Setup`).
 - *World*: the simulated cluster, with its virtual clock (`world.World`). A *step* runs one scheduled callback.
 - *Host*: the simulated machine of one node. Its *replica* is the node's protocol state machine.
-- *Policy*: the protocol settings of the nodes (`cluster.core.policy.Policy`).
 - *Monitor*: the checker of one invariant (see `cluster.check`).
-- *Turn*: one node's handling of one input. A step can contain several turns.
 - *Repro*: a file from which a run can be reproduced (see `repro`).
 
 Invariants:

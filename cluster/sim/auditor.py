@@ -1,8 +1,6 @@
 """The final client of a simulated run, which reads the data back and checks that no acknowledged write was lost.
 
-The workload writes two kinds of keys: *hot keys*, which all clients share, and *slots*, each with a single writer and
-an increasing value. A write was lost if a slot holds less than its last acknowledged value. Slots that a script or the
-debugger has written are not checked, because they no longer have a single writer.
+Slots that a script or the debugger has written are not checked, because they no longer have a single writer.
 
 The auditor reads the hot keys so that their histories end with a read. The linearizability checker can then detect the
 loss of a final write, which no other client would observe.

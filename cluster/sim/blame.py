@@ -1,4 +1,4 @@
-"""The `blame` command: finds the *step* (simulated event) at which an injected bug causes an invariant violation.
+"""The `blame` command: finds the step at which an injected bug causes an invariant violation.
 
 The search is a bisection. It replays the failing run about 15 times, and fixes the bug after a different step each
 time. For example, if a fix after step 499 prevents the violation and a fix after step 500 does not, the result is step

@@ -1,9 +1,6 @@
 """One branch of a simulated run in the debugger, simulated lazily and traced as it advances.
 
-A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
-something at one step.
-The *trace* records what happened in each step. It is kept for all simulated steps, so moving back costs nothing.
-`RECORDED_STEPS_MAX` bounds the memory.
+The trace is kept for all simulated steps, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
 """
 
 from __future__ import annotations

@@ -1,12 +1,9 @@
 """Simulated clients, which run one operation at a time and record a history of their operations for the checkers.
 
-Clients use two kinds of keys, and never write the same value twice:
-- A *hot key* is shared by all clients. Its history is checked for linearizability.
-- A *slot* has a single writer and an increasing value. For example, if the write of 33 was acknowledged and the slot
-  later holds 17, that write was lost.
+Clients use hot keys and slots (see `cluster.workload`), and never write the same value twice.
 
-A write without a reply has an unknown outcome. About half of the clients retry such a write within a *session*,
-which lets the store detect duplicates. The history shows all attempts as one operation.
+A write without a reply has an unknown outcome. About half of the clients retry such a write within a session, which
+lets the store detect duplicates. The history shows all attempts as one operation.
 """
 
 from __future__ import annotations

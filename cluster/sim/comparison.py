@@ -1,11 +1,7 @@
 """The debugger's `compare` command, which shows how two branches of a simulated run differ.
 
-A *branch* is the original run, or a variant in which the user changed something, such as dropping one vote. The output
-shows the first simulation step that differs, the first leader that each branch elects from that step on, and how each
-branch ends.
-
-A step runs one scheduled callback, and adds any number of records to the branch's trace. The most common record is a
-`Turn`: one node's handling of one input.
+The output shows the first simulation step that differs, the first leader that each branch elects from that step on, and
+how each branch ends.
 """
 
 from __future__ import annotations

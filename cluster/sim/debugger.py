@@ -1,8 +1,5 @@
 """The debugger for simulated runs: extends `ReadOnlyDebugger` with branches, `blame`, `compare` and `save`.
 
-A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
-something at one step.
-
 `blame` finds the step at which an injected bug causes a violation.
 
 Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch.

@@ -4,7 +4,7 @@ A node submits *requests* (`Persist`) to store log entries, its term and vote, o
 disk stores all queued requests together, in one *group commit*. For example, if two requests arrive while the disk is
 busy, both go into the next group commit.
 
-A crash keeps all durable data, but may keep only a part of the write in progress. Such a write is *torn*.
+A crash keeps all durable data, but may keep only a part of the write in progress.
 
 Invariant: nothing is reported durable before its bytes are, and a snapshot is durable before any record that depends on
 it.

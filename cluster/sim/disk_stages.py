@@ -1,7 +1,7 @@
 """Data types of the simulated disk: the stages of a write, and the state recovered at startup.
 
 The disk performs a node's pending writes together (group commit), as a sequence of *stages*. A stage appends to the
-Raft log, saves a snapshot, or deletes old *segments* (the files of the log).
+Raft log, saves a snapshot, or deletes old segments.
 
 These types are not in `disk` because that module is compiled with mypyc, which cannot define msgspec structs.
 """

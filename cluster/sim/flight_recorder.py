@@ -1,7 +1,7 @@
 """Records the end of a simulated run, in the same format as a live lab's recording.
 
-A *repro* (the file that reproduces a failed simulation) stores this recording. The `debug` and `replay` commands can
-then show the failure even after the simulator has changed. A recording is a sequence of binary *frames*.
+A repro stores this recording. The `debug` and `replay` commands can then show the failure even after the simulator has
+changed.
 
 Only the newest part of the run, the *window*, is kept, which bounds the memory and the file size. Whatever leaves the
 window is folded into an *initial state*, with which the recording begins.

@@ -40,8 +40,8 @@ class GossipChecker:
     def check_event(self, event: Event | GossipSample) -> None:
         """Feed an event to the monitors.
 
-        The debugger can show a violation only at a step (one event of the simulation). A violation that is detected
-        between two steps is therefore raised in a new step.
+        The debugger can show a violation only at a step. A violation that is detected between two steps is therefore
+        raised in a new step.
         """
         violations = self._monitors.feed(event)
         if not violations:

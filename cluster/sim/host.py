@@ -1,7 +1,7 @@
 """A simulated machine: a node process that can crash or pause, and a disk and clock that outlive it.
 
-The *replica* is the node's protocol state machine. It handles one input at a time, such as a message or a timer *tick*,
-and returns *effects*, such as messages to send and data to persist.
+The replica handles one input at a time, such as a message or a timer *tick*, and returns effects, such as messages to
+send and data to persist.
 
 Invariants:
 - Effects are performed in the order in which the replica returns them, as in a live node.

@@ -1,8 +1,7 @@
 """A simulated client that periodically removes old data, so that the store does not grow without bound in a long run.
 
-The workload's clients share a set of keys, called a *key generation*, and regularly move on to a fresh one. In each
-*round*, the housekeeper deletes the keys of old generations and compacts the store's revision history. This keeps
-snapshots small and restarts fast.
+The workload's clients regularly move on to a fresh key generation. In each *round*, the housekeeper deletes the keys of
+old generations and compacts the store's revision history. This keeps snapshots small and restarts fast.
 
 Invariants:
 - The housekeeper has its own random stream, so it does not affect a run that ends before its first round.

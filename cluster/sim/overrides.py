@@ -1,6 +1,6 @@
 """Overrides: debugger actions tied to one step of a run, such as `before 877 drop m906` or `before 700 crash n3`.
 
-A *step* runs one scheduled callback. `before 877 drop m906` drops message 906 just before step 877.
+`before 877 drop m906` drops message 906 just before step 877.
 
 Invariants:
 - Until the step of an override, the run is identical to the run without that override.

@@ -1,4 +1,4 @@
-"""Writes, reads and replays *repro files*, which reproduce one simulated run on any machine.
+"""Writes, reads and replays repro files, which reproduce one simulated run on any machine.
 
 For example, when a seed loses a write, its repro stores all inputs of the run (the `Setup`) and the violation that was
 found. Replaying the repro runs that setup again and compares the results. Command-line options do not affect a replay.

@@ -1,7 +1,5 @@
 """Searches for a new failing run when a repro file no longer reproduces its invariant violation.
 
-A *repro file* stores the *setup* of a simulated run that failed: its seed, faults and other parameters.
-
 After a change to the simulator or a protocol, the stored seed may produce a different run, even though the bug is still
 there. The search then runs the stored setup with other seeds.
 """

@@ -2,8 +2,6 @@
 
 For example, `run(Setup(seed=7))` simulates five nodes under the faults that seed 7 generates, and stops at the first
 violation, if any. The outcome depends only on the setup, so `Outcome.setup` is enough to reproduce it.
-
-A setup may include a *script*: the user's timed commands, such as `at 1 crash leader`, and `expect` assertions.
 """
 
 from __future__ import annotations
@@ -28,7 +26,6 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     """The result of a run.
 
     Attributes:
-        steps: The number of steps that ran. A step is one simulated event, such as the delivery of a message.
         messages: The number of delivered messages, without heartbeats and gossip.
         client_messages: How many of `messages` were client requests and responses.
         heartbeats: The number of delivered Raft heartbeats and their responses.

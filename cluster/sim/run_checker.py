@@ -1,7 +1,6 @@
 """Checks a simulated run while it executes, and ends the run at the first violation.
 
-The simulator passes the nodes' events and states to the *monitors*. Each monitor checks one invariant, for example that
-no term has two leaders. A *live lab*, which is a cluster of real processes, uses the same monitors. The simulator also
+The simulator passes the nodes' events and states to the monitors. A live lab uses the same monitors. The simulator also
 passes in the client history, which is checked for linearizability. Gossip has separate checks, in
 `cluster.sim.gossip_checker`.
 

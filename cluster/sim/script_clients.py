@@ -1,6 +1,6 @@
 """The simulated clients that a command script or the debugger adds to a simulation.
 
-They run alongside the *workload clients*, which generate random operations.
+They run alongside the workload clients.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """Backward compatibility: runs a script with its old semantics, for repros whose `Setup.script_revision` is 1.
 
-A script is a list of timed commands for the simulator. An `expect` command checks that a condition stays true (`expect
-… for`) or becomes true (`expect … within`). An `every` command repeats another command.
+An `expect` command checks that a condition stays true (`expect … for`) or becomes true (`expect … within`). An `every`
+command repeats another command.
 
-A repro (a saved run) must replay exactly, so this module keeps every old rule that affects the run, even the wrong
-ones. The differences from the current rules, in `script_run`, are:
+A repro must replay exactly, so this module keeps every old rule that affects the run, even the wrong ones. The
+differences from the current rules, in `script_run`, are:
 - Commands have no preconditions and no retries.
 - `heal` cannot stop an `every` command.
 - `expect writes`, which checks that writes succeed, ignores the script's own `put` commands.

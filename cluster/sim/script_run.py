@@ -1,8 +1,7 @@
 """Runs a user's script inside a simulation.
 
-A script is a list of timed commands: for example, crash the leader after one second, and then expect a new leader
-within two seconds. As on real nodes, time counts from the first election, and a target such as `leader` is resolved to
-a node when its line runs.
+As on real nodes, time counts from the first election, and a target such as `leader` is resolved to a node when its line
+runs.
 
 An `every` line (a *repetition*) runs a command at an interval. It is listed among the active faults and has a fault id,
 so that the `heal` command, which ends faults, can stop it.

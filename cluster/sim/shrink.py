@@ -1,8 +1,7 @@
 """Minimizes a failing simulated run, so that it is short enough to debug.
 
-A `Setup` holds the inputs of a run, and an `Outcome` holds its result. The search runs *candidates*: copies of the
-setup with fewer simulation steps, fewer faults, a uniform network or fewer clients. One run is smaller than another if
-it has fewer faults, or as many faults and an earlier violation.
+The search runs *candidates*: copies of the setup with fewer simulation steps, fewer faults, a uniform network or fewer
+clients. One run is smaller than another if it has fewer faults, or as many faults and an earlier violation.
 
 Invariants:
 - The result violates the same invariant. A different violation found during the search is another bug, and is ignored.

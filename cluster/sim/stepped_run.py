@@ -1,14 +1,13 @@
 """A simulation that the caller advances by any number of steps at a time.
 
-A *step* runs one scheduled callback. A run has three phases. It first runs `Setup.steps` steps with random faults. It
-then continues until the user's script of commands has finished, if there is one. The last phase is *recovery*: all
-faults are healed, and the cluster must elect a leader and respond to the final reads, which must find every
-acknowledged write. In a run with gossip checks, the gossip state must then converge.
+A run has three phases. It first runs `Setup.steps` steps with random faults. It then continues until the user's script
+of commands has finished, if there is one. The last phase is *recovery*: all faults are healed, and the cluster must
+elect a leader and respond to the final reads, which must find every acknowledged write. In a run with gossip checks,
+the gossip state must then converge.
 
 Invariants:
 - The sizes of the `advance` calls do not affect the run or the step at which it ends.
-- An *override* is a debugger action, such as dropping a message, that is scheduled for a given step. It is applied just
-  before that step, even if that is the first step of recovery.
+- An override is applied just before its step, even if that is the first step of recovery.
 """
 
 from __future__ import annotations

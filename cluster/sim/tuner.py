@@ -1,7 +1,7 @@
 """Changes the `Policy` of the nodes while a simulation runs.
 
-A policy holds all protocol settings, including the flags for injected bugs. The user changes settings with the `tune`
-command. The policy in force, `World.policy`, is a *base policy* with the changes of all `tune` commands applied on top.
+The user changes settings with the `tune` command. The policy in force, `World.policy`, is a *base policy* with the
+changes of all `tune` commands applied on top.
 
 The `undo` command reverts one `tune` command. The `heal` command ends faults but keeps tuned settings, as it does
 outside the simulator.

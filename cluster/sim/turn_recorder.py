@@ -1,10 +1,6 @@
-"""Records a simulated run for the debugger, as a sequence of *records* of three types.
+"""Records a simulated run for the debugger, as a sequence of `Turn`, `LostMessage` and `ExternalEvent` records.
 
-- A `Turn` is one node's handling of one input: for example, n2 receives a vote request, changes its vote and responds.
-- A `LostMessage` is a message that no node handled.
-- An `ExternalEvent` is a change outside the protocols, such as the start of a fault.
-
-The simulator advances in *steps*, each of which runs one scheduled callback. A step can produce several records.
+A step can produce several records.
 
 Recording does not change the run. Without a recorder, the only cost is a check against None per input and message.
 """
@@ -33,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class _HostState:
-    """What the recorder remembers about one host (a node's simulated machine) between its turns."""
+    """What the recorder remembers about one host between its turns."""
 
     __slots__ = ("gossip_tracer", "process_epoch", "queued_input_ids", "raft_fields")
     gossip_tracer: GossipTracer  # of the current process
@@ -47,8 +43,8 @@ class _HostState:
 class TurnRecorder:
     """Assembles records from the simulator's calls, and passes each completed record to `on_record`.
 
-    The simulator's main loop calls `begin_step` and `flush`. Network links and *hosts* (the simulated machines, one per
-    node) call the other methods as they handle messages and inputs.
+    The simulator's main loop calls `begin_step` and `flush`. Network links and hosts call the other methods as they
+    handle messages and inputs.
 
     Attributes:
         step_times_us: The simulation time of each step, indexed by step number.

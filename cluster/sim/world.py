@@ -1,7 +1,7 @@
-"""Simulates one cluster in virtual time: its machines (*hosts*), network links and workload clients.
+"""Simulates one cluster in virtual time: its hosts, network links and workload clients.
 
 Everything that happens is a callback in one queue. For example, sending a message schedules a callback that delivers it
-after the link's latency. A *step* advances the clock to the earliest callback and runs it. Callbacks with the same time
+after the link's latency. A step advances the clock to the earliest callback and runs it. Callbacks with the same time
 run in the order in which they were scheduled.
 """
 

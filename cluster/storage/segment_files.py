@@ -1,4 +1,4 @@
-"""Reads and creates the files of a write-ahead log, such as `wal-00000001.log`. Each file is called a *segment*.
+"""Reads and creates the segments of a write-ahead log, such as `wal-00000001.log`.
 
 A segment is created at its full length and filled with zeros, because a synced write into existing blocks needs no
 metadata update. Records then overwrite the zeros. `cluster.storage.wal` defines their format.

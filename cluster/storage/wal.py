@@ -1,10 +1,10 @@
 """Defines the format of a node's write-ahead log, and decodes it. Performs no I/O.
 
-Each change to the node's Raft state is appended as a *record*. For example, a follower that accepts entries from a new
-leader writes one record with its new term and vote (Raft's *hard state*), and then one record with the entries.
+A follower that accepts entries from a new leader writes one record with its new hard state, and then one record with
+the entries.
 
-Records are numbered from 1 without gaps, and are stored in a series of files called *segments*. A segment consists of a
-header, records and then zeros. A record consists of a header and a msgpack body.
+Records are numbered from 1 without gaps. A segment consists of a header, records and then zeros. A record consists of a
+header and a msgpack body.
 
 `wal_writer` encodes records, and `wal_replay` rebuilds the state from them.
 """

@@ -1,7 +1,7 @@
 """Rebuilds a node's Raft state from the records of its write-ahead log (see `wal`). Performs no I/O.
 
-A crash can leave the last write incomplete. Such a *torn write* is expected, and the log then ends just before it.
-Any other invalid data is corruption, and raises `CorruptLog`. A parameter named `path` is used only in error messages.
+A torn write is expected, and the log then ends just before it. Any other invalid data is corruption, and raises
+`CorruptLog`. A parameter named `path` is used only in error messages.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from cluster.storage.wal import (
 
 
 class Replay:
-    """Rebuilds a node's durable state from its segments (the log's files), oldest first.
+    """Rebuilds a node's durable state from its segments, oldest first.
 
     `entries[i]` has the Raft index `first_index + i`.
     """

@@ -1,8 +1,7 @@
 """Encodes Raft's write requests (`Persist`) as write-ahead log records. `cluster.storage.wal` describes the format.
 
-A *record* is one change to Raft's state, such as a batch of log entries or a new *hard state* (term and vote). Records
-are stored in a series of files called *segments*. Every segment after the first starts with an `Origin` record, which
-summarizes the earlier segments: it holds the hard state, and the index and term of the last entry.
+Every segment after the first starts with an `Origin` record, which summarizes the earlier segments: it holds the hard
+state, and the index and term of the last entry.
 """
 
 from __future__ import annotations

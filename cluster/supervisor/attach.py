@@ -1,7 +1,6 @@
-"""Serves the dashboards and scripts that attach to a lab (a running cluster). The client side is `cluster.session`.
+"""Serves the dashboards and scripts that attach to a lab. The client side is `cluster.session`.
 
-A client first receives the lab's current state (the *view*), and then every event. An *operator* is a client that can
-also send commands; an *observer* cannot.
+A client first receives the current view, and then every event.
 
 A slow client must not block the lab, so each client has a bounded queue (`PendingEvents`). If the queue fills up, the
 client is disconnected.

@@ -2,7 +2,7 @@
 
 - `linearizable` checks the client history. For example, a read must not return a value that was already overwritten.
 - `acked` checks that no acknowledged write was lost. To verify this, the clients read their writes back.
-- The *monitors* each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
+- The monitors each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
 """
 
 from __future__ import annotations

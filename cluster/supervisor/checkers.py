@@ -1,7 +1,7 @@
 """`Checkers`, the base class of the safety checks of a live lab. Each kind of lab has a subclass.
 
-The main input is the *client history*, which has one line for the invocation of each operation and one for its
-completion. The output is a status for each check: "ok", "violated" or, if it cannot be decided, "unknown".
+The main input is the client history. The output is a status for each check: "ok", "violated" or, if it cannot be
+decided, "unknown".
 
 Invariant: no check relies on a node's own assessment of its safety.
 """

@@ -1,7 +1,6 @@
-"""The supervisor's connections to the workload clients, which are the processes that send operations to the cluster.
+"""The supervisor's connections to the workload clients.
 
-The supervisor (the process that controls the cluster) sends each client settings and requests, and receives the history
-of the client's operations.
+The supervisor sends each client settings and requests, and receives the history of the client's operations.
 """
 
 from __future__ import annotations

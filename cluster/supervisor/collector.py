@@ -1,8 +1,7 @@
 """Serves the supervisor's control socket: accepts connections, and validates the events that nodes send.
 
-The supervisor is the process that runs a local cluster. A peer of its socket is a node, a workload client or an
-*attached client*, such as a dashboard. A *trace batch* is a list of inputs that a node has handled. The debugger
-reads these batches.
+A peer of the socket is a node, a workload client or an attached client. A *trace batch* is a list of inputs that a node
+has handled. The debugger reads these batches.
 
 Invariants:
 - A node may send events only about itself. After a restart, only its new process may send events.
@@ -31,10 +30,7 @@ _WARNING_INTERVAL_US: Micros = 1_000_000
 
 
 class ProcessRegistry(Protocol):
-    """Lists the processes that may connect. `Fleet` implements this protocol.
-
-    A process's *epoch* increases each time it restarts.
-    """
+    """Lists the processes that may connect. `Fleet` implements this protocol."""
 
     @property
     def nodes(self) -> tuple[NodeId, ...]: ...

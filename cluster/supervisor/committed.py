@@ -1,8 +1,7 @@
 """Saves the term and index of the newest committed Raft entry in a lab's data directory.
 
-A *lab* is one run of a local cluster. A later lab that starts from the same directory compares its nodes' logs with the
-saved entry, to detect lost entries. Comparing the logs only with each other could not reveal a loss that affects all
-nodes equally.
+A later lab that starts from the same directory compares its nodes' logs with the saved entry, to detect lost entries.
+Comparing the logs only with each other could not reveal a loss that affects all nodes equally.
 
 Invariants:
 - The stored entry was committed when it was written. The logs may hold later commits.

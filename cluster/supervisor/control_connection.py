@@ -1,6 +1,6 @@
 """Handles one connection to the supervisor's control socket: the `Hello` handshake, size limits and message dispatch.
 
-The peer is a node, a workload client or an attached client (a dashboard or CLI process).
+The peer is a node, a workload client or an attached client.
 
 Invariants:
 - The first frame must be a `Hello`, sent within a deadline. Anything else ends the connection.

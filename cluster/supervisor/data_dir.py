@@ -134,7 +134,7 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
 def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     """Lock a data directory until `stack` closes.
 
-    Return an epoch (start number) that is higher than every epoch previously used with this directory.
+    Return an epoch that is higher than every epoch previously used with this directory.
     """
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)

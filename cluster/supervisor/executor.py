@@ -1,4 +1,4 @@
-"""Executes commands such as `crash leader` against a *lab* (a running cluster), with one handler per kind of command.
+"""Executes commands such as `crash leader` against a lab, with one handler per kind of command.
 
 The *issuer* is the name of the client that sent a command. Some handlers receive their command twice: once with
 targets such as `leader` replaced by node IDs, and once as `unresolved`, with the user's own words for error messages.

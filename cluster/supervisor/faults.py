@@ -1,6 +1,6 @@
 """Applies a lab's active faults to its processes and network, and expires them.
 
-The *fault plan* combines all link, clock and disk faults, and is sent to the nodes, which apply it themselves.
+The fault plan is sent to the nodes, which apply it themselves.
 
 Invariant: after every change to the `FaultTable`, `reconcile` derives the state of the processes and the fault plan
 from *all* active faults. Overlapping faults therefore need no undo logic of their own.

@@ -1,7 +1,7 @@
 """Starts, pauses, resumes and kills the processes of one lab, so that each matches its desired state.
 
-A *member* is a node or a workload client. Each start of a member creates a new process. The *zygote*, a helper process,
-forks these processes and reports when they stop, continue or exit (see `cluster.processes.zygote`).
+A *member* is a node or a workload client. Each start of a member creates a new process. The zygote forks these
+processes and reports when they stop, continue or exit (see `cluster.processes.zygote`).
 
 Invariants:
 - Every change of the desired state goes through `_reconcile`, which sends one signal or starts one process.

@@ -1,4 +1,4 @@
-"""Assembles one lab (a cluster of real processes), and implements the operations that span its components.
+"""Assembles one lab, and implements the operations that span its components.
 
 Each component manages one concern, such as the processes, the faults or the workload, and publishes events through the
 `EventHub`. A component receives its collaborators in its constructor, and has no reference to the `Lab`.

@@ -1,7 +1,7 @@
 """Configures the nodes and workload clients of a lab: their addresses, launch parameters and data directories.
 
-A lab is a local cluster. Its `Fleet` starts and signals the processes. For each start, the fleet requests a
-`Launch` from this module: the parameters for starting that process.
+The lab's `Fleet` starts and signals the processes. For each start, the fleet requests a `Launch` from this module: the
+parameters for starting that process.
 """
 
 from __future__ import annotations
@@ -41,8 +41,7 @@ class LabResources(msgspec.Struct, frozen=True):
     Attributes:
         run: The name of the run directory.
         secret: The key with which the lab's processes authenticate each other.
-        first_epoch: The initial *epoch*, a number that increases each time a process starts. It is higher than every
-            epoch of an earlier lab on the same data directory.
+        first_epoch: The initial epoch. It is higher than every epoch of an earlier lab on the same data directory.
         clock_path: The file that shares the lab's clock with other processes. Empty if only this process needs it.
         server_ports: The free ports for real servers, such as etcd, and their proxies.
     """

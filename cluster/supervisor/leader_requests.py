@@ -1,9 +1,8 @@
-"""Sends leadership transfers and membership changes to the Raft leader of a lab (a running local cluster).
+"""Sends leadership transfers and membership changes to the Raft leader of a lab.
 
 Invariants:
 - Membership changes run one at a time, in the order in which they were requested.
-- A command's timeout is measured in *lab time*, which stops while the user has frozen the lab. A freeze therefore never
-  fails a command.
+- A command's timeout is measured in lab time. A freeze therefore never fails a command.
 """
 
 from __future__ import annotations

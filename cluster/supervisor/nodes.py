@@ -1,8 +1,7 @@
 """The supervisor's connections to its nodes, which carry commands and control state to them and telemetry back.
 
-The supervisor is the process that manages a lab (a local cluster). The *control state* is the fault plan (the active
-link, clock and disk faults), the protocol policies, the nodes' addresses, the breakpoints, and whether the nodes trace
-their inputs for the debugger.
+The *control state* is the fault plan, the protocol policies, the nodes' addresses, the breakpoints, and whether the
+nodes trace their inputs for the debugger.
 
 Invariants:
 - A node that connects late receives the current control state.

@@ -1,4 +1,4 @@
-"""Builds `LabOpened`, the first event that a lab (a local cluster) emits. It describes the lab's configuration."""
+"""Builds `LabOpened`, the first event that a lab emits. It describes the lab's configuration."""
 
 from __future__ import annotations
 

@@ -13,10 +13,8 @@ from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 class OperationStats:
     """Accumulates the statistics for `OpsCounted` events. The caller feeds it the client history.
 
-    The history has one line for the invocation of each operation and one for its completion.
-
     Attributes:
-        counts: The number of lines of each kind: "invoke", "ok", "fail" or "info" (outcome unknown).
+        counts: The number of lines of each kind: "invoke", "ok", "fail" or "info".
         latencies_us: The latencies that the caller has appended since the last `build_event`.
         gaps: Measures the periods in which clients sent requests and none succeeded. The caller feeds it each line,
             with a timestamp that excludes any time for which the user had frozen the whole cluster.

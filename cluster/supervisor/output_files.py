@@ -1,4 +1,4 @@
-"""Writes a lab's output files: the log of client operations (the history), and the optional recording for replay."""
+"""Writes a lab's output files: the client history, and the optional recording for replay."""
 
 from __future__ import annotations
 

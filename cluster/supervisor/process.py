@@ -1,7 +1,6 @@
 """The supervisor process: sets up one lab, runs it and shuts it down.
 
-The *UI process* starts the supervisor. Clients, such as dashboards and scripts, then attach to the lab. An *operator*
-is a client that can run commands.
+The *UI process* starts the supervisor. Clients, such as dashboards and scripts, then attach to the lab.
 
 Until the first operator attaches, the lab ends if the UI process exits. From then on, the lab ends when the last
 operator detaches, unless it is *kept* (`--keep`).

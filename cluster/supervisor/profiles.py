@@ -1,4 +1,4 @@
-"""Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy` (protocol settings).
+"""Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy`.
 
 A *profile* is a named set of protocol timings, such as the heartbeat interval and the election timeout.
 

@@ -1,6 +1,6 @@
 """Shuts a lab down: ends its faults, stops its processes, and then closes its sockets.
 
-The nodes and workload clients stop first, and then the *zygote*, the process that forked them.
+The nodes and workload clients stop first, and then the zygote.
 
 Invariants:
 - Every step has a deadline. A process that does not exit when asked is killed.

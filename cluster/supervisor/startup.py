@@ -1,6 +1,6 @@
 """Completes a lab's startup after `Lab.start_voters`.
 
-The remaining stages start the non-voting nodes and the workload, and send a rumour (a value that demonstrates gossip).
+The remaining stages start the non-voting nodes and the workload, and send a rumour.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ from cluster.telemetry.supervisor_events import ON_NEW_LEADER
 
 
 class TimeControl:
-    """Controls *lab time*, the shared clock on which nodes and clients measure all durations."""
+    """Controls lab time."""
 
     def __init__(
         self,

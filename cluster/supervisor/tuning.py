@@ -1,7 +1,7 @@
 """Changes the protocol settings of a live lab, for the commands `tune`, `set`, `undo` and `reset`.
 
 `tune` changes gossip and failure detector settings, such as the gossip interval, on all nodes at once. `set` changes a
-setting only for nodes that start later. The module therefore maintains two *policies* (complete sets of settings):
+setting only for nodes that start later. The module therefore maintains two policies:
 - The *running policy* includes only the `tune` commands. It is the one shown to the user.
 - The *start policy* includes both kinds of command. A node receives it when it starts.
 

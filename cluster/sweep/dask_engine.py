@@ -1,8 +1,5 @@
 """Runs simulations on the workers of a dask.distributed scheduler.
 
-A *sweep* runs one simulation for each seed in a range. It passes *chunks* of a few consecutive seeds to an *engine*, a
-function that runs them and yields their outcomes. This module provides the engine for Dask.
-
 The scheduler and the workers must be able to import faultline. The user must ensure that they all have the same
 version. This is not checked, and another version may simulate a seed differently. Dask exchanges pickled objects, so
 expose its ports only to trusted hosts.

@@ -1,7 +1,6 @@
 """Distributes simulations over workers.
 
-A *chunk* is a few consecutive seeds that one worker runs. An *engine* decides where chunks run: in this process, in a
-process pool or on Dask (see `dask_engine`).
+An engine decides where chunks run: in this process, in a process pool or on Dask (see `dask_engine`).
 
 Invariants:
 - Outcomes are yielded in seed order, and only a few chunks per worker are pending at a time.

@@ -1,4 +1,4 @@
-"""Converts the user's options to the simulator `Setup` that is shared by all seeds of a sweep (a batch of runs)."""
+"""Converts the user's options to the simulator `Setup` that is shared by all seeds of a sweep."""
 
 from __future__ import annotations
 

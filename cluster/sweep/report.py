@@ -1,4 +1,4 @@
-"""Builds the report that `faultline sim --json` prints for a *sweep*: one simulation for each of many seeds."""
+"""Builds the report that `faultline sim --json` prints for a sweep."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Saves the failing runs of a sweep (many simulations with different seeds) as repro files.
+"""Saves the failing runs of a sweep as repro files.
 
 `faultline sim --repro` and `faultline debug` repeat a run from its repro file.
 """

@@ -1,11 +1,10 @@
-"""Runs a *sweep*, which simulates a range of seeds, adds up the results in seed order and shrinks the failures.
+"""Runs a sweep, adds up the results in seed order and shrinks the failures.
 
 All runs of a sweep use the same `Setup`, the *template*, apart from the seed. *Shrinking* minimizes a failing run (see
 `cluster.sim.shrink`).
 
 Invariants:
-- The totals and the trace hash (a hash of all node inputs) depend only on the seeds, not on the number of workers or
-  their timing.
+- The totals and the trace hash depend only on the seeds, not on the number of workers or their timing.
 - Memory is bounded: passing runs are only counted.
 - An interrupt or a lost worker ends the sweep, is reported, and keeps the results so far.
 """

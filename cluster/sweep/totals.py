@@ -1,6 +1,4 @@
-"""Adds up the outcomes of a sweep (one simulation per seed), and derives its verdict.
-
-A sweep may have a *script*: the user's commands and assertions, which run on every seed.
+"""Adds up the outcomes of a sweep, and derives its verdict.
 
 A sweep that exercised nothing, or could not be checked, does not pass.
 """

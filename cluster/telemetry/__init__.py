@@ -1,15 +1,19 @@
 """The telemetry of a lab: the events that its processes report, and the state that is derived from them.
 
 Main modules:
-- `events`: the event types
+- `events`: the types of *event*, each a fact that a process of the lab reports
 - `view`: `ClusterView` (the *view*), the state of the lab that screens display
 - `fold`: the reducer that applies an event to a view
 - `control`: the messages between the supervisor and the other processes
 - `specs`: the startup configuration of those processes
 - `turns`: the debugger's trace, which records how each node handled each input
-- `script`: evaluates lab scripts, which are files of timed commands
+- `script`: evaluates lab scripts
 - `report`: the JSON report of a run without a UI
 
 There are two clocks. *Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and slows
-down in slow motion.
+down in slow motion. Its speed is the *pace*, where 1 is real time.
+
+A recording is divided into *chapters*. Each is a cause and its consequences, such as "n1 is killed; n2 wins term 2".
+
+A *freeze* stops all nodes so that the user can inspect them. Unlike a `pause`, it is not a fault.
 """

@@ -1,4 +1,4 @@
-"""Helpers that truncate text and evict old entries, so that a `ClusterView` (the lab state) has a bounded size."""
+"""Helpers that truncate text and evict old entries, so that a `ClusterView` has a bounded size."""
 
 from __future__ import annotations
 

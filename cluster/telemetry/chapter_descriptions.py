@@ -1,7 +1,6 @@
 """Describes an event in a short phrase, such as "n1 is killed", for the chapters of a recording.
 
-A *recording* holds the saved events of a cluster run. During a replay, the user can jump between its *chapters*, which
-are labelled with these phrases. A *view* (`ClusterView`) is the state of the cluster at one moment.
+During a replay, the user can jump between the chapters, which are labelled with these phrases.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The control protocol: the messages between a lab's supervisor and the processes that connect to it.
 
-Three kinds of process connect: nodes, *workload clients*, which generate load, and *attached clients*, such as the
-dashboard. Each has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in
-both directions. The first frame must be `Hello`.
+Three kinds of process connect: nodes, workload clients and attached clients. Each has one Unix stream socket in the run
+directory (mode 0700), which carries `cluster.net.wire` frames in both directions. The first frame must be `Hello`.
 
 A message's `tag` identifies its type on the wire. Tags stay fixed for compatibility, so many differ from the class
 name. A `request` field is a number that matches a response to its request.

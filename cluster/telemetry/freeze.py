@@ -1,11 +1,5 @@
 """Updates the `ClusterView` for a freeze of the whole lab, and converts machine time to lab time.
 
-A lab is a local cluster, and the `ClusterView` is its state as the dashboard shows it. A *freeze* stops all nodes so
-that the user can inspect them. Unlike a `pause` of one node, it is not a fault.
-
-Machine time is the host's monotonic clock. Lab time stops during a freeze, and runs slower if the user slows the lab
-down (*slow motion*).
-
 Invariants:
 - A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
 - During a freeze, the view's `now_us` stops, so every displayed age does too. Only `freeze_duration_us` grows.

@@ -1,8 +1,8 @@
 """Reports the changes to a node's gossip and failure detector state for the debugger, in live and simulated runs.
 
-The tracer runs after each input that the node handles (a *turn*). For example, if n1 receives gossip with a newer
-heartbeat of n2, the tracer returns a `GossipUpdate` with that heartbeat, and a `DetectorUpdate` with the failure
-detector's new state for n2. It also reports events, such as a new suspicion.
+The tracer runs after each turn. For example, if n1 receives gossip with a newer heartbeat of n2, the tracer returns a
+`GossipUpdate` with that heartbeat, and a `DetectorUpdate` with the failure detector's new state for n2. It also reports
+events, such as a new suspicion.
 
 The first turn produces a *full report*, which has the whole state instead of the changes. Full reports are repeated
 periodically, so that the debugger can recover from lost reports.
@@ -49,8 +49,7 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The changes to a node's gossip state in one turn.
 
     Attributes:
-        heartbeats: The changed heartbeat counters, as (node, generation, counter). A node's generation increases each
-            time it restarts.
+        heartbeats: The changed heartbeat counters, as (node, generation, counter).
         endpoints: The gossiped state of each node that restarted or changed the key-value pairs that it publishes.
         is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """

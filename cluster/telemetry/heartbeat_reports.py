@@ -1,11 +1,11 @@
 """Stores the recent failure detector statistics of every pair of nodes, so that the dashboard can chart any pair.
 
-A node (the *observer*) tracks the intervals between the heartbeats of each peer. From those intervals it computes φ, a
-suspicion level that rises while the peer is silent. For example, a chart of n1's φ for n2 climbs after n2 crashes.
+An observer tracks the intervals between the heartbeats of each peer. From those intervals it computes φ. For example, a
+chart of n1's φ for n2 climbs after n2 crashes.
 
 The data passes through three functions:
 1. `encode_report` packs a node's statistics for all peers into one *report*, which the node sends periodically.
-2. `with_heartbeat_report` adds the report, still encoded, to the lab's state (`ClusterView`).
+2. `with_heartbeat_report` adds the report, still encoded, to the view.
 3. `peer_samples` decodes the stored reports for one pair of nodes.
 """
 

@@ -1,10 +1,6 @@
 """Builds the records of a client operation history (`control.HistoryLine`), identically for live and simulated clients.
 
-Each operation has an invocation record and a completion record. The completion's kind is `ok` if the operation
-succeeded, `fail` if it certainly had no effect, and `info` if its outcome is unknown. A read never has an effect, so an
-unsuccessful read is always `fail`.
-
-As in Jepsen, a *process* is a logical client with one operation at a time, not an operating system process.
+A read never has an effect, so an unsuccessful read is always `fail`.
 """
 
 from __future__ import annotations

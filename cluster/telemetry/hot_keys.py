@@ -1,4 +1,4 @@
-"""Builds and parses the names of hot keys: the few keys that all workload clients share, checked for linearizability.
+"""Builds and parses the names of hot keys.
 
 A name is `RUN/GENERATION/kNUMBER`, where `RUN` is a short ID of the cluster run. Clients periodically switch to a fresh
 set of keys, called a *generation*. `GENERATION` is the second, on the machine's monotonic clock, at which the set came

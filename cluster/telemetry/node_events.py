@@ -224,7 +224,7 @@ class ShadowSuspicion(msgspec.Struct, frozen=True, array_like=True, tag="shadow"
 
 
 class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
-    """`node` received a rumour from the peer `sender`. A rumour is a test value that the node `origin` gossips."""
+    """`node` received a rumour from the peer `sender`. The node `origin` started it."""
 
     node: NodeId
     at_us: Micros

@@ -1,12 +1,11 @@
 """Represents the activity of user-supplied nodes in the debugger's trace.
 
-The trace consists of *turns*. Each turn records a trigger (its *input*) and the messages that the node then sent.
 Built-in nodes report their own turns, but user-supplied nodes do not. Their turns are built from the observations of
-the *router*, the process that carries their messages.
+the router.
 
-The router cannot see the real trigger, so an observation takes its place as the turn's input. There are three kinds
-(`ObservedInput`): `Delivered`, `Emitted` and `RoleInferred`. For example, a request to n1 and its response become two
-turns: `Delivered` when the router delivers the request, and `Emitted` when n1 sends the response. The response's
+The router cannot see what triggered a turn, so an observation takes its place as the turn's input. There are three
+kinds (`ObservedInput`): `Delivered`, `Emitted` and `RoleInferred`. For example, a request to n1 and its response become
+two turns: `Delivered` when the router delivers the request, and `Emitted` when n1 sends the response. The response's
 `MessageRecord.cause` links the two.
 """
 

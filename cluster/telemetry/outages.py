@@ -1,8 +1,8 @@
 """Computes when a node was really paused, down or unreachable, as opposed to when its peers suspected it.
 
-`ClusterView`, the cluster state that the dashboard displays, keeps a bounded history of process changes and partitions.
-`peer_outages` turns that history into periods for one pair of nodes. A chart can then show why one node (the observer)
-received no heartbeats from the other (the peer).
+`ClusterView` keeps a bounded history of process changes and partitions. `peer_outages` turns that history into periods
+for one pair of nodes. A chart can then show why one node (the observer) received no heartbeats from the other (the
+peer).
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The data behind the replay progress bar: the outline of a recorded cluster run, and the playback position.
 
-The outline divides the recording into *chapters*. Each is a cause and its consequences, for example "n1 is killed; n2
-wins term 2". The module `chapters` builds the outline.
+The module `chapters` builds the outline.
 """
 
 from __future__ import annotations

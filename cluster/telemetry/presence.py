@@ -1,7 +1,6 @@
-"""Tracks the clients attached to a lab (a local test cluster), and whether the lab stops when they detach.
+"""Tracks the clients attached to a lab, and whether the lab stops when they detach.
 
-An *operator* is an attached client that may send commands. A lab stops when its last operator detaches, unless `--keep`
-or the `keep` command was used.
+A lab stops when its last operator detaches, unless `--keep` or the `keep` command was used.
 """
 
 from __future__ import annotations

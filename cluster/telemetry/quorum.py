@@ -4,8 +4,8 @@ A *side* is a group of nodes that a partition separates from the others; a healt
 five voters are split three to two, the larger side has the status `QUORUM` once it has a leader, and the smaller side
 has `NO_QUORUM`. All screens use this result.
 
-The input is the lab's state (`ClusterView`). Injected faults are known exactly, whereas the leader and any stalls are
-taken from the nodes' reports.
+The input is the view. Injected faults are known exactly, whereas the leader and any stalls are taken from the nodes'
+reports.
 """
 
 from __future__ import annotations

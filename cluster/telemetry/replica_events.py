@@ -1,7 +1,5 @@
 """Converts the protocol events of a node's `Replica` to telemetry events, identically for live and simulated nodes.
 
-A `Replica` is the node's protocol state machine. Telemetry events are what the lab's checkers and the dashboard read.
-
 In every function, `at_us` is the time of the event without the node's injected clock skew.
 """
 

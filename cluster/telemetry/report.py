@@ -1,4 +1,4 @@
-"""Builds the JSON report of a *headless* run, a lab (local cluster) with no dashboard, from the lab's events.
+"""Builds the JSON report of a *headless* run, a lab with no dashboard, from the lab's events.
 
 The report lists the faults, suspicions, check results and script results. For example, after `crash leader` it shows
 when the fault began, which nodes suspected the leader and when a new leader was elected.
@@ -376,6 +376,6 @@ class Reporter:
         return max((state.gossip_rounds for state in states), default=0)
 
     def _convergence_ms(self) -> float | None:
-        """Return the spread time of the newest rumour (a gossiped test value) that has reached all nodes, or None."""
+        """Return the spread time of the newest rumour that has reached all nodes, or None."""
         finished = [rumour for rumour in self.view.rumours if not rumour.waiting]
         return round(finished[-1].spread_us / 1000, 1) if finished else None

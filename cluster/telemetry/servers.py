@@ -1,4 +1,4 @@
-"""Describes the real servers, such as etcd, that a lab runs from a TOML *server file* (`faultline own etcd.toml`).
+"""Describes the real servers, such as etcd, that a lab runs from a server file (`faultline own etcd.toml`).
 
 Events and views identify each server by its node ID: n1, n2 and so on, in file order. `LabOpened.servers` maps those
 IDs to the names and addresses. Recordings decode these structs by position: append new fields, and give them defaults.

@@ -1,7 +1,7 @@
 """The startup configuration of a lab and of its processes, and the supervisor's report on whether the lab started.
 
 The UI process passes a `LabSpec` to the supervisor, which responds with `StartupSucceeded` or `StartupFailed`. The
-supervisor passes a `NodeSpec` to each node, and a `WorkloadSpec` to each workload client (load generator).
+supervisor passes a `NodeSpec` to each node, and a `WorkloadSpec` to each workload client.
 
 Where a field has `name=`, that name appears only in the serialized form. Python code uses the attribute name.
 """

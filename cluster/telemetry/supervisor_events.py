@@ -1,8 +1,7 @@
-"""The events that the supervisor reports. The supervisor is the process that controls a lab (a local cluster).
+"""The events that the supervisor reports.
 
 These events are ground truth: for example, the supervisor itself injects the faults that it reports.
 
-An *attached client* is a process, such as the dashboard, that receives a lab's events and may send it commands.
 `cluster.telemetry.events` has the rules that apply to all events. A field's `name=` is its former name, which
 `faultline export` still writes.
 """

@@ -1,8 +1,8 @@
 """Classifies a failure detector's suspicion by its real cause, and measures its detection latency.
 
-When n1 suspects n3, n1 is the *observer* and n3 is the *subject*. The suspicion is compared only with the ground truth:
-the process states and blocked links known to the supervisor, which runs the nodes and injects the faults. Screens show
-the `SuspicionCause`. The coarser `SuspicionOutcome`, in which any outage counts as correct, is for JSON reports.
+The suspicion is compared only with the ground truth: the process states and blocked links known to the supervisor.
+Screens show the `SuspicionCause`. The coarser `SuspicionOutcome`, in which any outage counts as correct, is for JSON
+reports.
 """
 
 from __future__ import annotations

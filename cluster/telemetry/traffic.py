@@ -1,8 +1,6 @@
-"""The events of a *lab* (a running cluster) of user-supplied nodes, such as "a partition dropped n1's message to n2".
+"""The events of a lab of user-supplied nodes, such as "a partition dropped n1's message to n2".
 
-These nodes, which `faultline own` runs, emit no telemetry. The events come from the *router*, the process that carries
-their traffic. The nodes are either Maelstrom programs, which exchange JSON messages, or *servers* such as etcd, which
-connect through TCP proxies.
+These nodes, which `faultline own` runs, emit no telemetry. The events come from the router.
 
 Text from a node is untrusted, and must be escaped for display. Recordings decode these events by position, so append
 new fields and give them defaults.

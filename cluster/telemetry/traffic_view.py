@@ -1,7 +1,7 @@
 """`TrafficView`, the state of a lab of user-supplied nodes, and the reducer that builds it from events.
 
-The events come from the *router*, the process that carries every message between the nodes. The router lets the user
-intercept messages. For example, the `hold` command delays matching messages until the user releases them.
+The events come from the router, which lets the user intercept messages. For example, the `hold` command delays matching
+messages until the user releases them.
 """
 
 from __future__ import annotations

@@ -23,8 +23,8 @@ PERIODS_REPORTED_MAX = 200
 class _PeriodCounts(msgspec.Struct):
     """The suspicions of one period.
 
-    `ended_us` is in machine time, and is None while the period lasts. `began_lab_us` and `ended_lab_us` are in *lab
-    time*, which stops while the lab is frozen and slows down in slow motion.
+    `ended_us` is in machine time, and is None while the period lasts. `began_lab_us` and `ended_lab_us` are in lab
+    time.
     """
 
     period: TuningPeriod

@@ -1,11 +1,10 @@
 """The wire format in which live nodes report their activity to the debugger.
 
-There are two kinds of report. A `TurnReport` describes one *turn*, in which a node handles one input: for example, n2
-receives a vote request and sends a response. A `LossReport` describes a lost message.
+There are two kinds of report. A `TurnReport` describes one turn. A `LossReport` describes a lost message.
 
 A node captures each turn cheaply with `capture_turn`, and encodes a batch with `encode_turn_reports`. The supervisor
-(the process that controls the cluster) records and forwards the batch unchanged. The debugger decodes it with
-`decode_turn_reports`, and `cluster.causes` merges the reports of all nodes.
+records and forwards the batch unchanged. The debugger decodes it with `decode_turn_reports`, and `cluster.causes`
+merges the reports of all nodes.
 
 Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """

@@ -1,7 +1,6 @@
-"""Defines the records of a *trace*, the detailed history of a run that the debugger steps through.
+"""Defines the records of a trace (see `cluster.causes` for the terms).
 
-The main record is a *turn*: one node's handling of one input. For example, n2 receives a vote request, changes its vote
-and sends a response. Other records describe lost messages, faults and gaps in the trace.
+The records describe turns, lost messages, faults and gaps in the trace.
 
 A record's `step` is its position on the debugger's timeline, where 0 is the initial state. Most steps consist of one
 turn. The start of a fault is a step without a turn, and the resumption of a paused node can be a step with several.

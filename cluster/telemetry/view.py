@@ -4,8 +4,7 @@ A view is built from events, and only by `fold(view, event)`. It stores each nod
 reported state. For example, after n1 is killed, its process is "down", while its last report may still say that it is
 the leader. Every collection in a view is bounded and keeps its newest items.
 
-Timestamps are read from the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while the user
-freezes the lab and runs slower in slow motion.
+Timestamps are read from the host's monotonic clock. Fields named `lab_us` are in lab time.
 
 Where a field has `name=`, that name is its key in serialized form. Python code uses the attribute name.
 """

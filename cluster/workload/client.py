@@ -1,9 +1,7 @@
 """A workload client: runs one operation at a time at a target rate, and reports its history to the supervisor.
 
-The history uses Jepsen's record kinds: `invoke`, followed by `ok`, `fail` (no effect) or `info` (unknown outcome).
-
-At the supervisor's request, the client also runs a `put` or `get` command that the user (the *operator*) entered. It
-can also read back its acknowledged writes, to find any that the cluster has lost.
+At the supervisor's request, the client also runs a `put` or `get` command that an operator entered. It can also read
+back its acknowledged writes, to find any that the cluster has lost.
 
 Invariants:
 - Operations are scheduled at a fixed rate. If the cluster is slow, those that cannot start on time are skipped.
@@ -89,11 +87,7 @@ class Pacer:
 
 
 class AcknowledgedWrites:
-    """The last acknowledged number of each slot, by key.
-
-    A *slot* is a key to which only this client writes, always with a higher number than before. If a slot later holds
-    less than its last acknowledged number, an acknowledged write was lost.
-    """
+    """The last acknowledged number of each slot, by key."""
 
     def __init__(self) -> None:
         self._acked: dict[str, int] = {}

@@ -1,7 +1,6 @@
-"""A workload client's connection to the supervisor, the process that manages the cluster.
+"""A workload client's connection to the supervisor.
 
-The client receives instructions, such as a new request rate. It sends its *history*: a record for the invocation and
-for the result of each operation.
+The client receives instructions, such as a new request rate. It sends its history.
 
 Invariants:
 - An operation's `invoke` record is written to this socket (see `drain`) before the operation is sent to a node. So if

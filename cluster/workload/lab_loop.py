@@ -1,7 +1,4 @@
-"""An asyncio event loop whose sleeps and timeouts run on lab time.
-
-*Lab time* is the local cluster's clock. It stops while the user freezes the cluster, and runs slower in slow motion.
-"""
+"""An asyncio event loop whose sleeps and timeouts run on lab time."""
 
 from __future__ import annotations
 

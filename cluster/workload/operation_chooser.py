@@ -1,9 +1,6 @@
 """Generates the operations of a workload client. Time and randomness are arguments, so the result is reproducible.
 
-The operations use two kinds of key, and never write the same value twice:
-- *Hot keys* test linearizability. All clients read, write and compare-and-set the same few keys.
-- *Slots* detect lost writes. Each slot is a key to which one client writes increasing numbers. If a write of 7 was
-  acknowledged and the slot later holds 3, that write was lost.
+The operations use hot keys and slots, and never write the same value twice.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""The entry point of a workload client process, which is forked by the zygote (a preloaded parent process).
+"""The entry point of a workload client process, which is forked by the zygote.
 
-The process exits when its connection to the cluster's supervisor closes. Its request rate and timeouts use *lab time*,
-a clock that stops while the user has frozen the cluster.
+The process exits when its connection to the cluster's supervisor closes. Its request rate and timeouts use lab time.
 """
 
 from __future__ import annotations

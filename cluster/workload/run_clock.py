@@ -3,8 +3,7 @@
 The user can freeze a run, or slow it down. Timeouts must then stop or slow down too, so the processes of such a run
 share a *lab clock* (`LabClock`), which stops and slows down with the run.
 
-*Machine time* is the time of the kernel's monotonic clock, which never stops. *Run time* is the time of the lab clock
-if this process has installed one, and machine time otherwise.
+*Run time* is the time of the lab clock if this process has installed one, and machine time otherwise.
 
 Measure durations with this module or with the event loop's time. After `loop_with_lab_clock` has installed a lab clock,
 both exclude freezes.

@@ -1,16 +1,15 @@
 """Runs faultline's own Raft cluster in place of etcd, as the key-value store of an incident.
 
-A *backend* is a service that an incident depends on, and the incident runner controls a backend's servers through a
-`Group`. The runner starts and signals the node processes. `RaftGroup` receives their telemetry and tracks their state,
-so that the runner can ask, for example, which process is the leader now.
+The incident runner controls a backend's servers through a `Group`. The runner starts and signals the node processes.
+`RaftGroup` receives their telemetry and tracks their state, so that the runner can ask, for example, which process is
+the leader now.
 
 Each node has two names: a node ID inside the cluster (`n1`), and a process name in the incident (`kv1`). This module
 translates between them.
 
 Invariants:
 - The cluster is ready once a linearizable read through each node has succeeded.
-- The nodes receive the list of active network faults, the *fault plan*. A new fault is in effect once every running
-  node has confirmed the updated plan.
+- The nodes receive the fault plan. A new fault is in effect once every running node has confirmed the updated plan.
 """
 
 from __future__ import annotations
@@ -84,7 +83,7 @@ class NodeProcesses:
         self._serving: set[NodeId] = set()
 
     def epoch(self, name: str) -> int:
-        """Return how many times the node has been launched. This *epoch* identifies its newest process."""
+        """Return how many times the node has been launched. This epoch identifies its newest process."""
         return self._epochs[name]
 
     def begin_epoch(self, node: NodeId) -> int:

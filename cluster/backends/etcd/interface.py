@@ -1,7 +1,6 @@
 """The client interface of the key-value backend: the subset of etcd's API that incidents use.
 
-It is implemented for the built-in Raft group and, through aetcd, for real etcd. A *revision* is the store's version
-number, which increases with every write. A *lease* expires unless it is renewed, and its keys are then deleted.
+It is implemented for the built-in Raft group and, through aetcd, for real etcd.
 
 Invariants:
 - `Refused` means that the operation had no effect and never will. `OutcomeUnknown` means that it may have taken effect,

@@ -1,4 +1,4 @@
-"""The MQTT client that processes use in an incident (a scripted failure scenario).
+"""The MQTT client that processes use in an incident.
 
 It is built on aiomqtt. Import this module only in processes that need it.
 

@@ -1,6 +1,5 @@
 """The ring store backend: a Cassandra-style replicated store whose nodes own ranges of a hash ring.
 
 This package runs the state machine in `cluster.core.ringstore_node` as processes with real disks, sockets and link
-faults. A seed is a node that a starting node contacts to join the ring, and a hint is a write that a node keeps for a
-replica that is down.
+faults.
 """

@@ -1,13 +1,13 @@
-"""Lets the incident runner control a ring store: faultline's Cassandra-style replicated database.
+"""Lets the incident runner control a ring store.
 
 Each node is a process, such as `db1`, with a control connection to the runner. The process name is also the node ID, so
 that logs match the UI.
 
-The nodes inject network faults themselves. To partition `db1`, for example, the runner sends every node a new *fault
-plan*, the versioned list of all link faults. The partition is in effect once every running node has confirmed the plan.
+The nodes inject network faults themselves. To partition `db1`, for example, the runner sends every node a new fault
+plan. The partition is in effect once every running node has confirmed the plan.
 
-A restarted node may have to contact a *seed* node to rejoin the ring. The seeds are either configured, or looked up in
-a key-value store, the *registry*.
+A restarted node may have to contact a seed node to rejoin the ring. The seeds are either configured, or looked up in a
+key-value store, the *registry*.
 """
 
 from __future__ import annotations
@@ -81,9 +81,7 @@ def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields:
     `policy_fields` is the spec's `policy` table, already validated. Its keys `racks`, `tokens`, `seeds` and `order`
     affect the layout.
 
-    A token is a node's position on the hash ring, and a seed is a node that a restarted node must reach before it
-    serves. Tokens are evenly spaced and alternate between data centers and racks, so that each node owns a similar
-    share.
+    Tokens are evenly spaced and alternate between data centers and racks, so that each node owns a similar share.
     """
     per_dc = -(-len(nodes) // len(dcs))
     racks = int(policy_fields.get("racks", per_dc))

@@ -1,7 +1,7 @@
-"""Runs one node of the ring store, faultline's Cassandra-style database, with real sockets, timers and storage.
+"""Runs one node of the ring store, with real sockets, timers and storage.
 
-The node's logic is the state machine `RingStoreNode`, which does no I/O. This module feeds it *inputs*, such as a
-client request, and performs the *effects* that it returns, such as a message to a replica or a disk write.
+The node's logic is the state machine `RingStoreNode`, which does no I/O. This module feeds it inputs, such as a client
+request, and performs the effects that it returns, such as a message to a replica or a disk write.
 
 Socket callbacks only queue inputs. A *step* then handles everything that is queued.
 
@@ -49,7 +49,7 @@ INBOX_MAX = 8_192  # peer messages and gossip datagrams are dropped when their q
 
 
 class LiveNode:
-    """A running node. It reports to the *runner*, the process that started the cluster and injects faults.
+    """A running node.
 
     Args:
         send_to_runner: Sends a trace event, or a confirmation that link faults are in effect.

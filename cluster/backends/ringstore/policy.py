@@ -1,4 +1,4 @@
-"""Converts the options in an incident spec to the `Policy` of a ring store, faultline's Cassandra-style database.
+"""Converts the options in an incident spec to the `Policy` of a ring store.
 
 The options are two tables of strings, `policy` and `timers_ms`. For example, `policy.factor = "3"` keeps three replicas
 of each key. Each boolean field of `RingstorePolicy` is also a `policy` key, set to "on" or "off". The remaining keys
@@ -11,14 +11,14 @@ Replication:
     policy.tokens: The number of positions that each node has on the hash ring.
     timers_ms.write_timeout, timers_ms.read_timeout: The request timeouts.
 
-Repair (a *hint* is a write that a node keeps for a replica that is down):
+Repair:
     policy.hints: Where hints are stored: "memory", "durable" (on disk) or "off".
     policy.read_repair: "blocking", "background" or "off".
     timers_ms.hint_every: The interval between attempts to deliver hints.
     timers_ms.hint_window: How long a replica may be down before no more hints are kept for it.
     timers_ms.repair_every: The anti-entropy interval, or "off".
 
-Failure detection (a node *suspects* a peer that appears to be down):
+Failure detection:
     policy.detector: A fixed "timeout", or a φ accrual detector: "phi_exponential", "phi_normal" or "akka".
     policy.phi: The threshold of a φ detector.
     policy.local_pause: With "on", a node that was paused itself suspects no peer for a while.
@@ -26,7 +26,7 @@ Failure detection (a node *suspects* a peer that appears to be down):
     timers_ms.suspect: The timeout of the "timeout" detector.
     timers_ms.gossip: The gossip interval.
 
-Restarts (a *seed* is a node that a restarted node must reach before it serves requests):
+Restarts:
     policy.seeds: "none", "one", "each_rack", or "registry" to look the seed up in a key-value store.
     policy.on_no_seed: What a node does if it reaches no seed: "exit" or "wait".
     policy.order: Whether nodes restart "together", or one second apart: "seeds_first" or "seeds_last".

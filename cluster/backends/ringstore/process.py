@@ -1,10 +1,10 @@
-"""The process entry point for one node of the ring store, faultline's Cassandra-style database.
+"""The process entry point for one node of the ring store.
 
-A fork server (the zygote) starts the process on behalf of the *runner*, the process that controls an incident run.
+The zygote starts the process on behalf of the incident runner.
 
 Invariants:
 - The process exits immediately when its control connection to the runner closes.
-- A node that gives up on reaching a seed (a node to join through) exits with `EXIT_NO_SEEDS`, and may be restarted.
+- A node that gives up on reaching a seed exits with `EXIT_NO_SEEDS`, and may be restarted.
 """
 
 from __future__ import annotations

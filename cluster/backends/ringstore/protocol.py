@@ -1,8 +1,4 @@
-"""The wire messages and codecs between ring store nodes, their clients and the incident runner.
-
-The *ring store* is a Cassandra-style replicated store. The *runner* is the process that starts the nodes and injects
-faults in order to reproduce an incident. A *seed node* is a node that a restarted node contacts to rejoin the ring.
-"""
+"""The wire messages and codecs between ring store nodes, their clients and the incident runner."""
 
 from __future__ import annotations
 

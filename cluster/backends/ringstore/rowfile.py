@@ -1,10 +1,10 @@
-"""The SQLite file of one node of the *ring store*, a Cassandra-style replicated database.
+"""The SQLite file of one node of the ring store.
 
-The file holds the node's rows, its hints (writes kept for replicas that are down) and changes to the ring's membership.
+The file holds the node's rows, its hints and changes to the ring's membership.
 
 Invariants:
 - Each `write` is one transaction, and is durable when it returns.
-- Cells (timestamped column values) merge by last-write-wins, as in memory, so the order of writes does not matter.
+- Cells merge by last-write-wins, as in memory, so the order of writes does not matter.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
-"""The statements (*claims*) that the debugger's `why` command can make about the failure detector.
+"""The claims that the debugger's `why` command can make about the failure detector.
 
 An example is "n1 began to suspect n3". There, n1 is the observer (the field `node`), and n3 is the `subject`.
 
-The subject regularly increments a counter, its *heartbeat*, which spreads by gossip. The *silence* is the time since
-the observer last received a heartbeat. The observer suspects the subject when φ, a suspicion level that grows with the
-silence, reaches a threshold. All durations are measured on the observer's clock.
+All durations are measured on the observer's clock.
 """
 
 from __future__ import annotations

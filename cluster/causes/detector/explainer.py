@@ -1,9 +1,7 @@
 """The debugger's plug-in for the failure detector, which handles `why n3 suspected by n1` and `show n1 phi`.
 
 Users can search for two events: `suspected`, when a node begins to suspect that another is down, and `cleared`, when it
-stops. φ (phi) is the detector's suspicion level.
-
-A `Turn` is one node's handling of one input. A `Claim` is one line of output, such as "n1 begins to suspect n3".
+stops.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Renders claims about the failure detector as English text.
 
-A *claim* is one line of a debugger answer, stored as data: for example, that n2 started to suspect n1. Importing this
-module registers its renderers with `causes.rendering`.
+Importing this module registers its renderers with `causes.rendering`.
 """
 
 from __future__ import annotations

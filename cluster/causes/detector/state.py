@@ -1,8 +1,8 @@
 """Reconstructs the state of a node's failure detector at any step of a traced run, for the debugger.
 
-The detector monitors other nodes, its *subjects*, and records a `SubjectSnapshot` for some or all of them whenever it
-is updated. Its state at a step consists of the newest snapshot of each subject. A snapshot that predates the last
-update is extrapolated to the time of that update: for example, the age of the subject's last heartbeat grows.
+The detector records a `SubjectSnapshot` for some or all of its subjects whenever it is updated. Its state at a step
+consists of the newest snapshot of each subject. A snapshot that predates the last update is extrapolated to the time of
+that update: for example, the age of the subject's last heartbeat grows.
 """
 
 from __future__ import annotations

@@ -1,12 +1,5 @@
 """Explains why a node is or is not suspected of being down, for debugger commands such as `why n3 suspected`.
 
-In that example, n3 is the *subject*, and each node that monitors it is an *observer*. The *silence* is the time since
-an observer last received a heartbeat of the subject. The observer's failure detector computes a suspicion level, φ,
-from the silence, and suspects the subject when φ reaches a threshold.
-
-Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input. A `step` is a position in the
-recorded run (the trace).
-
 Invariant: all numbers come from the detector's state as recorded at the explained step, so a later change of settings
 does not alter an explanation.
 """

@@ -1,11 +1,6 @@
-"""The statements (*claims*) that the debugger's `why` command can make about gossip.
+"""The claims that the debugger's `why` command can make about gossip.
 
-A claim is one line of output, such as "n1 received a newer heartbeat of n2", stored as data. Its inherited field `step`
-is the numbered event of the run that it refers to ("this step").
-
-Each node publishes a heartbeat number and a set of keys, and other nodes hold copies of them. In a claim, `subject` is
-the publisher and `node` holds the copy. A `generation` identifies one start of the publisher's process, and a `version`
-orders the changes within a generation.
+In a claim, `subject` publishes the state, `node` holds a copy of it, and "this step" is the inherited field `step`.
 """
 
 from __future__ import annotations

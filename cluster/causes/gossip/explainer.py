@@ -1,8 +1,4 @@
-"""The debugger's plug-in for gossip, which answers commands such as `why rumor` and `show n1 gossip`.
-
-A *rumor* is a text that is given to one node in order to watch it spread. A `Turn` is one node's handling of one input,
-such as a gossip message. A `Claim` is one line of the debugger's output.
-"""
+"""The debugger's plug-in for gossip, which answers commands such as `why rumor` and `show n1 gossip`."""
 
 from __future__ import annotations
 

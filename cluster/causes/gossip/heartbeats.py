@@ -1,11 +1,6 @@
 """Explains, for the debugger's `why` command, how a gossip heartbeat reached a node and why no newer one arrived.
 
-Terms:
-- *Claim*: one line of the `why` answer, stored as data so that it can be checked.
-- *Subject*: the node that produced the heartbeat.
-- *Generation*: a number that identifies one start of the subject's process. Heartbeats are ordered by the pair
-  (generation, heartbeat number).
-- *Turn*: one node's handling of one input.
+The subject is the node that produced the heartbeat. Heartbeats are ordered by (generation, heartbeat number).
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 For example, a partition may have dropped the gossip between n3 and the nodes that knew a rumor. A node that has the
 heartbeat, key or rumor in question is called *informed*. An *obstacle* is lost gossip, delayed gossip or a fault that
-may have kept a node uninformed. A *step* is a numbered event in the trace of the run.
+may have kept a node uninformed.
 """
 
 from __future__ import annotations

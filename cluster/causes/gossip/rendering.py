@@ -1,8 +1,5 @@
 """Renders claims about gossip as English text.
 
-A *claim* is one statement in the explanation that the debugger's `why` command prints, such as that n2 received a
-heartbeat from n1.
-
 Importing this module registers its functions with `causes.rendering`. The rendered text uses the spelling "rumor",
 while identifiers use `rumour`.
 """

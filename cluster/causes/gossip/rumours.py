@@ -1,9 +1,7 @@
 """Answers the debugger's `why rumor` command: along which path a gossip rumor reached a node, and what delayed it.
 
-The input is a *trace*, the record of a run in numbered *steps*. The answer is a list of `Claim` objects, one per line.
-
-A *turn* is one node's handling of one input. A node is *infected* in the turn in which it starts or learns the rumor.
-The *origin* is the node that started the rumor.
+A node is *infected* in the turn in which it starts or learns the rumor. The *origin* is the node that started the
+rumor.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
-A *trace* is the recorded history of a run, and its events are numbered as *steps*.
-
 The state has one *endpoint* per known node: a copy of that node's heartbeat and keys. For example,
 `endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 at the end of step 500.
 """

@@ -1,8 +1,5 @@
 """Reads the state updates that gossip and the failure detector write to the trace.
 
-The *trace* is the debugger's record of a run, in numbered steps. A `Turn` in it is one node's handling of one input. A
-`Claim` is one line of the debugger's output.
-
 An *update* is either a complete snapshot of the protocol's state on one node, or a set of changes. The state at a step
 is the last snapshot with the later changes applied.
 """

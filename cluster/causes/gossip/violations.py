@@ -2,11 +2,8 @@
 
 The explanation is the answer to the debugger command `why violation`.
 
-Each node publishes its own state, and every node holds a *copy* of it (an `EndpointSnapshot`). A violation concerns the
-*owner* of a state and the *holder* of a wrong copy. The answer compares the holder's copy with the owner's own copy.
-
-Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input. A *step* is one numbered event of
-the trace.
+A violation concerns the *owner* of a state and the *holder* of a wrong copy (an `EndpointSnapshot`). The answer
+compares the holder's copy with the owner's own copy.
 """
 
 from __future__ import annotations
@@ -58,8 +55,8 @@ def _describe_copy(trace: RunTrace, holder: NodeId, owner: NodeId, step: int) ->
 def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator[Claim]:
     """Describe the last restart of `node`.
 
-    List the node's generation (the number that identifies one start of its process) before and after the restart, its
-    state before the restart, and the newest copy of its state that any peer holds.
+    List the node's generation before and after the restart, its state before the restart, and the newest copy of its
+    state that any peer holds.
     """
     starts = [turn for turn in trace.turns_of(node, step) if turn.input_kind == START][-2:]
     for start in reversed(starts):

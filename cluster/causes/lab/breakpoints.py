@@ -1,6 +1,6 @@
 """Breakpoints that a live node evaluates itself: before it handles a message, or just after a local event.
 
-A breakpoint is a search pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`).
+A breakpoint is a pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`).
 
 A node can stop only on events that it observes while it handles an input. It cannot observe a lost message, a crash or
 a fault. Roles follow the node's own view: `from leader` means the leader that it currently follows.

@@ -1,8 +1,8 @@
 """Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
-Each node reports its *turns*: how it handled one input, such as a message. For example, n1 reports that it sent a vote
-request, and n2 reports that it received one. The merger recognizes that the two reports describe the same message, and
-gives that message an id. Each turn becomes a numbered *step* of the trace, and so do lab events such as faults.
+Each node reports its turns. For example, n1 reports that it sent a vote request, and n2 reports that it received one.
+The merger recognizes that the two reports describe the same message, and gives that message an id. Each turn becomes a
+step of the trace, and so do lab events such as faults.
 
 The input is sorted by the host's clock. All nodes share that clock, so a message is always received after it is sent.
 """

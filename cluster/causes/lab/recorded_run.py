@@ -1,7 +1,6 @@
-"""`RecordedRun`: lets the debugger query a lab (a real local cluster) through the same interface as a simulated run.
+"""`RecordedRun`: lets the debugger query a lab through the same interface as a simulated run.
 
-The lab may be running now, or be read from a recording. Either way, the debugger sees a *trace*: an ordered list of
-what has happened, numbered as *steps*. The `merging` module builds the trace from two inputs:
+The lab may be running now, or be read from a recording. The `merging` module builds the trace from two inputs:
 - *Reports*, in which each node describes its own activity, such as the messages that it handled.
 - *Lab events*, which concern the cluster, such as the start of a fault.
 

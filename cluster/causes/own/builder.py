@@ -1,9 +1,9 @@
 """Builds the debugger's trace for user-supplied nodes.
 
-There are two sources: lab events, such as faults, and the message log of the router, which relays the nodes' messages.
+There are two sources: lab events, such as faults, and the message log of the router.
 
-The trace is a sequence of numbered steps. A step at which a node or a client acts is a `Turn`. For example, a logged
-message from n1 to n2 becomes two turns: n1 sends it, and n2 receives it.
+A step at which a node or a client acts is a `Turn`. For example, a logged message from n1 to n2 becomes two turns: n1
+sends it, and n2 receives it.
 
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """

@@ -1,13 +1,12 @@
 """The content of the debugger's output for user-supplied nodes (`faultline own`), stored as data.
 
-A `Claim` is one line of output. A line about a node's action has two parts: what happened (an `Input`), and the
-resulting change of state (its `Effects`). For example:
+A line about a node's action has two parts: what happened (an `Input`), and the resulting change of state (its
+`Effects`). For example:
 
     n1 sent append_entries to 2 nodes    (the input, a `RoleEvidence`)
     acts as leader of term 3             (the effects, a `Leadership`)
 
-These nodes do not report their state. The router, which relays their messages, infers causes and roles from the
-traffic.
+These nodes do not report their state. The router infers causes and roles from the traffic.
 
 A field's `name=` is its key in JSON output.
 """

@@ -1,11 +1,9 @@
 """Answers the debugger's commands, such as `why m7`, for user-supplied nodes.
 
-These nodes report nothing about themselves. They are *observed* by the router, the process that relays their messages,
-which infers the cause of each message. For example, if n1 sends m7 just after receiving m5, then m5 caused m7.
-"Observed" in a class name refers to such nodes.
+These nodes report nothing about themselves. They are *observed* by the router, which infers the cause of each message.
+For example, if n1 sends m7 just after receiving m5, then m5 caused m7. "Observed" in a class name refers to such nodes.
 
-The trace consists of numbered steps. A `Turn` is a step at which a node receives a message, sends messages or changes
-its role. A `Claim` is one line of the debugger's output.
+A `Turn` is a step at which a node receives a message, sends messages or changes its role.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Renders the debugger's output for user-supplied nodes as English text.
 
-Each line of output states one *claim*, a fact about the run. For example, `FaultDropped` says that a fault dropped a
-message. A line about a `Turn` (one action of one node) has two parts, which are rendered separately:
+A line about a `Turn` has two parts, which are rendered separately:
 - The *input* says what prompted the action, as in "n1 sends m7 after receiving m5".
 - The *effects* say what changed, as in "acts as leader of term 3".
 

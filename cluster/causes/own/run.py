@@ -1,8 +1,7 @@
 """`ObservedRun`: gives the debugger a live or recorded lab of user-supplied nodes.
 
-The nodes are *observed* from outside, through the log of the *router*, the process that relays their messages. The
-router's log and the lab's events, such as faults, are merged into a *trace*: the sequence of numbered *steps* that the
-debugger navigates. *Host time* is the host's monotonic clock.
+The nodes are observed from outside, through the log of the router. The router's log and the lab's events, such as
+faults, are merged into a trace. *Host time* is the host's monotonic clock.
 
 Invariants:
 - Steps are in time order. The router's log arrives later than the lab's events, so both are queued and sorted first.

@@ -1,7 +1,6 @@
 """The Raft-specific data in the debugger's `why` and `show` output: messages, effects of inputs, and node states.
 
-A `Claim` is one line of that output, stored as data. It describes the run just after the step in its `step` field.
-An *input* is something that a node handles, such as a message or a timer expiry.
+A claim describes the run just after the step in its `step` field.
 
 The modules `election_claims` and `entry_claims` have the claims about elections and log entries.
 """

@@ -2,8 +2,6 @@
 
 The answer says whether the entry is committed, which voters have it on disk, and which messages failed. If the node
 previously held other entries at that index, the answer ends by explaining why those entries were removed.
-
-Each `Claim` is one line of the answer. A `Turn` is one node's handling of one input at some step of the run.
 """
 
 from __future__ import annotations

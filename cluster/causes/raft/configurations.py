@@ -1,7 +1,7 @@
-"""Finds the cluster configuration (the set of voters) that a Raft leader used at some point in a trace.
+"""Finds the cluster configuration that a Raft leader used at some point in a trace.
 
-Leaders report their configuration while they handle an input (a `Turn`). A function returns None if the trace does not
-show the configuration, for example because a part of the trace is missing.
+Leaders report their configuration during a turn. A function returns None if the trace does not show the configuration,
+for example because a part of the trace is missing.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The claims about Raft elections. A `Claim` is one line of the debugger's `why` answer, stored as data.
+"""The claims about Raft elections.
 
 Each class's docstring starts with an example of its line. Every claim inherits the field `step`, the step of the run
 that the line refers to. `selected_message_id` is the message that the debugger highlights for the line. A field's

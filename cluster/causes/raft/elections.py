@@ -1,10 +1,7 @@
 """Finds the causes of Raft's role changes and delayed messages, for the debugger's `why` command.
 
 For example, `why role leader` lists the votes that the new leader received, and then the election timeout that started
-its campaign. Each `Claim` is one line of that output.
-
-The causes come from the run's trace, which is a series of *turns*. In each `Turn`, one node handles one input, such as
-a message or a timer. A `Gap` is a period that is missing from a node's trace.
+its campaign.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 An entry is identified by index and term, because an index can hold different entries over time. The term is 0 if it
 is unknown, for example because the entry was appended before tracing began.
-
-A *step* is a numbered position in the trace. A *turn* (`Turn`) is one node's handling of one input, such as a message.
-Each turn belongs to one step.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """The claims about a Raft log entry, with which the debugger answers `why commit INDEX`.
 
-The answer comes from a *trace*: the record of a run, in numbered *steps*. A trace can have gaps.
-
-A `Claim` is one line of the answer, stored as data. Every claim has a field `step`, the step that the line refers to.
-`selected_message_id` is the message that the debugger highlights for the line.
+Every claim has a field `step`, the step that the line refers to. `selected_message_id` is the message that the debugger
+highlights for the line.
 
 An entry is *synced* once it is durable on a node's disk. Section numbers (§) refer to the Raft paper.
 """

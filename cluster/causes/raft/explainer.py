@@ -1,7 +1,6 @@
 """The debugger's plug-in for Raft, which handles commands such as `to role leader`, `why commit 21` and `show n1 log`.
 
-A `Turn` is one node's handling of one input at some step of the run, and a `Claim` is one line of the debugger's
-output. The base class `Explainer` documents the attributes.
+The base class `Explainer` documents the attributes.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 Only the terms of the entries are tracked, not their contents. An unknown term is stored as 0.
 
-A *turn* is one node's handling of one input, and a *step* is one numbered event of the trace.
-
 The terms are run-length encoded. A *run* is a range of consecutive entries with the same term, stored as (first index,
 term). For example, `((1, 1), (5, 2))` means that entries 1 to 4 have term 1, and the later entries have term 2.
 """

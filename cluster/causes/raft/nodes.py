@@ -1,9 +1,8 @@
 """Describes the state of Raft nodes for the debugger, in particular to answer `why violation`.
 
-For example, a stale read is explained by the writes and reads of that key, and by the state of the nodes involved. Each
-function returns *claims*, the lines of the debugger's answer.
+For example, a stale read is explained by the writes and reads of that key, and by the state of the nodes involved.
 
-A *trace* is the recorded history of a run, and `step` is the number of one event in it. States are as of that step.
+States are as of `step`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Lists the Raft messages and events that the user can search for in the debugger.
 
-A search *pattern* names a kind of message, such as `RequestVote`, or an event with an optional value, such as
-`role leader`, `commit 21` or `put k0`. Each event in `RAFT_EVENTS` has a predicate, which tests whether a *turn* (one
-node's handling of one input) matches the pattern.
+A pattern names a kind of message, such as `RequestVote`, or an event with an optional value, such as `role leader`,
+`commit 21` or `put k0`. Each event in `RAFT_EVENTS` has a predicate, which tests whether a turn matches the pattern.
 """
 
 from __future__ import annotations

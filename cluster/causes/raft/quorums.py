@@ -1,7 +1,6 @@
 """Counts the voters that have *synced* a Raft log entry: written it durably to disk.
 
-The evidence is the debugger's trace, a sequence of numbered steps. Only the steps up to and including `until_step` are
-considered.
+Only the steps up to and including `until_step` are considered.
 
 An entry is identified by index and term. Term 0 means unknown, as for an entry that was appended before tracing began.
 """

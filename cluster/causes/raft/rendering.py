@@ -1,4 +1,4 @@
-"""Renders the Raft claims as English text. A *claim* is one statement in an answer of the debugger's `why` command.
+"""Renders the Raft claims as English text.
 
 Importing this module registers its functions with `causes.rendering`.
 """

@@ -1,9 +1,9 @@
 """Describes how a node obtained a Raft log entry and, if it was the leader, how the entry reached each follower.
 
-This is a part of the answer to the debugger's `why commit INDEX`. Each `Claim` is one line, such as "n2 accepts entry
-21 in m906 and syncs it at step 880", where m906 is a message. A `Turn` is one node's handling of one input.
+This is a part of the answer to the debugger's `why commit INDEX`. An example of a claim is "n2 accepts entry 21 in m906
+and syncs it at step 880", where m906 is a message.
 
-The `RunTrace` lists a run's events as numbered steps. The description ignores the steps after `until_step`.
+The description ignores the steps after `until_step`.
 """
 
 from __future__ import annotations

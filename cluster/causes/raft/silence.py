@@ -1,7 +1,6 @@
 """Explains why a Raft node stopped receiving messages, for example why a follower missed its leader's heartbeats.
 
-The possible causes are lost messages and faults. Each function yields *claims*, the lines of an answer to the
-debugger's `why` command. A *turn* is one node's handling of one input, and a *step* is one numbered event of the run.
+The possible causes are lost messages and faults.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Summarizes Raft messages, client operations, effects and node states for the debugger's explanations.
-
-A *turn* is one node's handling of one input. Its *effects* are the state changes that other nodes can notice.
-"""
+"""Summarizes Raft messages, client operations, effects and node states for the debugger's explanations."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 """Defines `HistoryEntry`, the parse error `Malformed`, and the field parsers that all history formats share.
 
-A *history* is a Jepsen-style log of client operations, and a *record* is one item in its file. An *entry* is a parsed
-record. Entries have the same structure in all file formats.
-
 Invariants:
 - Parsers only convert records to entries. `cluster.check.operations` pairs the entries and interprets their values.
 - Malformed input is rejected with its line and a reason, because an incomplete history proves nothing.

@@ -7,8 +7,8 @@
 Older Jepsen releases log through `jepsen.util` and newer ones through `jepsen.print`; some forks put a bracketed time
 before the process.
 
-The column `f` is the name of the operation. The error is free text and may continue on the following lines. A `:fail`
-or `:info` line may instead have its error in the value column, as a keyword such as `:timed-out`.
+The error is free text and may continue on the following lines. A `:fail` or `:info` line may instead have its error in
+the value column, as a keyword such as `:timed-out`.
 
 Invariants:
 - In a log, other loggers' lines are skipped and counted, but a line that resembles an operation must parse.

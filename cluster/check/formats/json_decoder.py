@@ -1,7 +1,7 @@
 """Decodes a sequence of JSON values strictly, with size limits and with line numbers in its errors.
 
-The input is a *history*, a log of client operations to check. A history can also be written in EDN, Jepsen's data
-notation. So that the checkers need not know the format, JSON values are converted to match decoded EDN values:
+A history can also be written in EDN. So that the checkers need not know the format, JSON values are converted to match
+decoded EDN values:
 - An array becomes a tuple.
 - A key of a nested object keeps its quotes: the key `"a"` becomes the Python string `'"a"'`.
 """

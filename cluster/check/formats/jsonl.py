@@ -1,7 +1,7 @@
 """Parses a history of client operations in JSON, the format that `faultline export --to history` writes.
 
-The input is a sequence or array of *records*: JSON objects, with the fields that the module `records` describes. Each
-record of an invocation or a completion becomes a `HistoryEntry`.
+The input is a sequence or array of JSON objects, with the fields that the module `records` describes. Each record of an
+invocation or a completion becomes a `HistoryEntry`.
 """
 
 from __future__ import annotations

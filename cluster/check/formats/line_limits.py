@@ -1,4 +1,4 @@
-"""Enforces size limits on a history file (a log of client operations) while it is being read.
+"""Enforces size limits on a history file while it is being read.
 
 The checks work on raw bytes, so oversized input is rejected before it is fully decompressed and decoded.
 """
@@ -14,7 +14,7 @@ _RECORD_ENDS = (b"\n", b"\r", b"}")
 
 
 class LineLimits:
-    """Limits the number of lines in a history, and the size of each record (one logged item).
+    """Limits the number of lines in a history, and the size of each record.
 
     A record's size is only a lower bound, because the count restarts at any chunk that has a line break or a `}`.
     """

@@ -1,6 +1,6 @@
 """Converts the records of a history file (JSON objects or EDN maps) to `HistoryEntry` objects.
 
-A record is one invocation or completion, such as `{"process": 0, "type": "ok", "f": "read", "value": 3}`. Its fields:
+An example of a record is `{"process": 0, "type": "ok", "f": "read", "value": 3}`. Its fields:
 - `process`: a number or a name. The process `nemesis` injects faults, and all others are clients.
 - `type`: invoke, ok, fail or info.
 - `f`: the operation name. As in Elle's examples, transactions may omit it, and then also `process` if there is only

@@ -3,8 +3,7 @@
 They are driven by node telemetry, client histories and supervisor events, which `cluster.telemetry` defines. Each
 module checks one property. `monitor` defines the base class and the rules that all monitors follow.
 
-An event's *epoch* identifies the process that reported it: it increases each time the node restarts. `gossip_sample`
-defines the terms of the gossip monitors.
+`gossip_sample` defines the terms of the gossip monitors.
 """
 
 from __future__ import annotations

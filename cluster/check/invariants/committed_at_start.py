@@ -1,6 +1,6 @@
 """Checks once, at lab startup, that the Raft logs on disk still contain every committed entry.
 
-A lab (a local cluster) can start from the logs that a previous lab left on disk.
+A lab can start from the logs that a previous lab left on disk.
 
 For example, suppose that the previous lab committed entry 40, and two of the three logs now end at entry 30. A
 committed entry was durable on a majority, so this is a violation. No node can detect it alone, because a log that was

@@ -1,7 +1,7 @@
 """Checks that deleted gossip keys stay deleted.
 
-Each key belongs to the gossip state of one node, its *owner*. Every peer holds a versioned *copy* of that state. Once a
-copy has reached the version at which the owner deleted a key, the copy must never contain the key again.
+Each key belongs to the gossip state of one node, its *owner*. Once a peer's copy has reached the version at which the
+owner deleted a key, the copy must never contain the key again.
 
 A deletion is detected when a key disappears from its owner's periodic report (a `GossipSample`). The check relies on
 the key workload (`cluster.core.gossip.key_workload`), which never sets a key twice.

@@ -1,9 +1,7 @@
 """The input of the gossip and failure detector monitors: all gossip state that one node holds at one moment.
 
-Each node owns its gossip state (a heartbeat and versioned keys), and every peer holds a copy of that state, called a
-*view*. The node that holds a view is the *observer*, and the node that the view describes is the *subject*. In a
-*reset*, an observer discards the keys of a view and fetches them again, because it may have missed deletions whose
-tombstones are purged.
+A *view* is a node's copy of a peer's gossip state. The node that holds a view is the *observer*, and the node that the
+view describes is the *subject*.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Checks that live nodes are marked up: a new generation or heartbeat of a suspected node must clear the suspicion.
 
-A node's *generation* increases each time it restarts. A separate check, `gossip_convergence`, verifies that gossip
-reaches every node. Together, the two checks show that every node sees a restarted or reconnected node as up again.
+A separate check, `gossip_convergence`, verifies that gossip reaches every node. Together, the two checks show that
+every node sees a restarted or reconnected node as up again.
 """
 
 from __future__ import annotations

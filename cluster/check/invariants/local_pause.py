@@ -1,4 +1,4 @@
-"""Checks that a node convicts (marks down) no peer during a grace period after its own process was paused.
+"""Checks that a node convicts no peer during a grace period after its own process was paused.
 
 A paused node receives no heartbeats, so its peers all seem to have failed when it resumes. It must therefore wait for
 `DetectPolicy.local_pause_us`, the grace period, before it convicts any of them.

@@ -1,4 +1,4 @@
-"""The base class of invariant monitors. A *monitor* reads cluster events and reports violations of one invariant.
+"""The base class of invariant monitors.
 
 Invariants:
 - A monitor reports only what no correct cluster can produce. It never infers a violation from silence or arrival order.

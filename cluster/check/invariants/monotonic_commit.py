@@ -1,7 +1,7 @@
 """Monotonic commit index (Raft figure 2): the commit index never decreases while a process runs.
 
-After a restart, the commit index may start lower, at the index known to be applied. A node's `epoch` increases at each
-restart, so only states with the same epoch are compared.
+After a restart, the commit index may start lower, at the index known to be applied. Therefore only states with the same
+epoch are compared.
 """
 
 from __future__ import annotations

@@ -3,13 +3,12 @@
 The input is *samples*: each is one node's report of its own gossip state and of its copies of its peers' states.
 
 There are two rules:
-- A peer's copy of a node's gossip state never gets older. The exception is a *reset*, in which the peer discards the
-  copy's keys because it may have missed purged tombstones. A reset lowers the version, but raises `gc_version`, the
-  version up to which tombstones are purged.
-- Every restart raises the node's *generation*, the incarnation number in its gossip state. Otherwise peers would
-  ignore the node's updates, because its heartbeat and version start from zero again.
+- A peer's copy of a node's gossip state never gets older. The exception is a reset, which lowers the version, but
+  raises `gc_version`.
+- Every restart raises the node's generation. Otherwise peers would ignore the node's updates, because its heartbeat and
+  version start from zero again.
 
-Restarts are detected by the sample's `epoch`, a count of process starts that is independent of the generation.
+Restarts are detected by the sample's `epoch`, which is independent of the generation.
 """
 
 from __future__ import annotations

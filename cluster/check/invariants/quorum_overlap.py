@@ -1,6 +1,6 @@
 """Checks that Raft's membership changes are safe (Raft §6; dissertation §4.1).
 
-A *configuration* is a cluster membership, stored as a log entry. There are two rules:
+There are two rules:
 - Every quorum of a configuration shares a node with every quorum of the next one.
 - A leader commits one configuration before it appends the next. Otherwise a later leader might have neither entry in
   its log. It would use an older configuration, whose quorums need not overlap with those of the newest.

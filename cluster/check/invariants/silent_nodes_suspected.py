@@ -1,7 +1,7 @@
 """Checks that failure detection is complete: a node eventually suspects every peer whose heartbeats stop arriving.
 
 For example, if n2 crashes or is partitioned from n1, then n1 must suspect n2 within the time that its detector settings
-allow. Here n1 is the *observer*, and the time since it last saw a new heartbeat of n2 is the *silence*.
+allow.
 
 A silence is measured by counting the observer's gossip rounds. The result is therefore not distorted by clock faults,
 delayed telemetry, or the user freezing the whole cluster. The count restarts when the observer's process was paused or

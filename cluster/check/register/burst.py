@@ -1,9 +1,8 @@
 """Checks the linearizability of a *burst*: a section of a register's history in which many operations overlap.
 
-Normally, `register` tracks every way to linearize the history. Each way is a *configuration*: the
-register's value, and the operations that have taken effect. In a burst, such as many concurrent compare-and-sets (CAS),
-there are too many. Finding just one linearization is usually easy, so this module searches depth-first, starting from
-the configurations before the burst.
+Normally, `register` tracks every configuration. In a burst, such as many concurrent compare-and-sets, there are too
+many. Finding just one linearization is usually easy, so this module searches depth-first, starting from the
+configurations before the burst.
 
 The search linearizes one operation at a time. Operation X is *eligible* to be next once all operations that succeeded
 before X was invoked are linearized. A write that was pending before the burst may instead be *backdated*: inserted just

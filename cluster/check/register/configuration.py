@@ -1,8 +1,7 @@
 """Defines the state of the linearizability checker for one register.
 
-A *configuration* is one way in which the history so far can be linearized: the register's value, and the pending
-operations that have already taken effect. While write(2) is pending on a register that held 1, there are two:
-(1, {}) and (2, {write(2)}). Each pending operation owns one bit, so a set of operations is a bit mask.
+While write(2) is pending on a register that held 1, there are two configurations: (1, {}) and (2, {write(2)}). Each
+pending operation owns one bit, so a set of operations is a bit mask.
 
 To avoid enumerating every order of concurrent writes, the checker decides late whether a write was overwritten. When it
 linearizes a write W, the other pending reads and writes become *backdatable*: they can still be inserted just before W.

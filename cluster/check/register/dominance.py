@@ -1,8 +1,6 @@
 """Prunes redundant configurations from the linearizability check of a register.
 
-A *configuration* is one way to linearize the history so far: the register's value, and the pending operations that have
-already taken effect. Configuration A *dominates* B if A allows every continuation of the history that B allows, which
-makes B redundant.
+Configuration A *dominates* B if A allows every continuation of the history that B allows, which makes B redundant.
 
 For example, suppose that A and B hold the same value, but only B has linearized a write with an unknown outcome. A
 dominates B, because A can still linearize that write, or never do so.

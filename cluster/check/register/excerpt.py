@@ -3,14 +3,10 @@
 For example, if a write completes and a later read returns an overwritten value, a few operations prove the violation,
 however many came before them.
 
-Such a part is an *excerpt*. It assumes nothing about the operations before it, so the key may start with any value.
-The exception is an excerpt that starts at the beginning of the history, which keeps the history's initial values.
+An excerpt assumes nothing about the operations before it. The exception is an excerpt that starts at the beginning of
+the history, which keeps the history's initial values.
 
-A *mutation* is a write, compare-and-set or append. A mutation is *indeterminate* if its outcome is unknown: it may
-take effect at any time, or never. An excerpt also treats a mutation as indeterminate if it was still in progress when
-the excerpt began.
-
-A read *observes* the value that it returns, and a compare-and-set (CAS) observes the value that it expects.
+An excerpt treats a mutation as indeterminate if it was still in progress when the excerpt began.
 
 Invariant: if an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
 """

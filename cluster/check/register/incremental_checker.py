@@ -1,9 +1,8 @@
-"""Checks the linearizability of one register, one *record* (an invocation or a completion) at a time.
+"""Checks the linearizability of one register, one record at a time.
 
-The checker has two modes. Normally a `ConfigurationTracker` tracks every *configuration*: every way in which the
-records so far can be linearized. If there are too many, the checker enters *burst mode*: it buffers the records and
-searches them for just one linearization (see `burst`). It leaves burst mode once the register can have
-only one value again.
+The checker has two modes. Normally a `ConfigurationTracker` tracks every configuration. If there are too many, the
+checker enters *burst mode*: it buffers the records and searches them for just one linearization (see `burst`). It
+leaves burst mode once the register can have only one value again.
 """
 
 from __future__ import annotations
@@ -96,8 +95,7 @@ class IncrementalChecker:
     def replay_record(self, kind: str, op: RegisterOp) -> Violation | None:
         """Check a record of a finished history, and return the violation that it reveals, if any.
 
-        `kind` is "invoke", "ok", "fail" or "info" (an unknown outcome).
-        `op` must already have its `outcome`, `value` and `returned_us`.
+        `kind` is "invoke", "ok", "fail" or "info". `op` must already have its `outcome`, `value` and `returned_us`.
         """
         if kind == "invoke":
             self.pending[op.process] = op

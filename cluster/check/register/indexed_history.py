@@ -1,8 +1,4 @@
-"""Indexes one key's operations for the linearizability search, and records which of them overlap.
-
-A *mutation* is a write, an append or a compare-and-set (CAS). It is *indeterminate* if its outcome is unknown: it may
-take effect at any time after its invocation, or never.
-"""
+"""Indexes one key's operations for the linearizability search, and records which of them overlap."""
 
 from __future__ import annotations
 

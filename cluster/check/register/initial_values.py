@@ -3,9 +3,8 @@
 The user can state the initial value. Otherwise, this module infers *candidates* for the checker to try. For example, if
 a read returns 7 before any write has completed, the candidates are "absent" and 7.
 
-"Absent" is always a candidate. The others are the values that an operation may have *observed* before the key was first
-overwritten: a read observes its result, and a compare-and-set (CAS) its expected value. On a key with appends, a
-prefix of such a value can be a candidate too.
+"Absent" is always a candidate. The others are the values that an operation may have observed before the key was first
+overwritten. On a key with appends, a prefix of such a value can be a candidate too.
 """
 
 from __future__ import annotations
@@ -103,7 +102,7 @@ def _values_before_appends(observed: Value, before_position: int, operations: Se
     """Yield `observed`, then each prefix of it that the key may have held before some of the append operations.
 
     For example, if "abc" is observed and "c" was appended, yield "abc" and "ab". Only append operations that were
-    invoked before `before_position`, an index in the history, are considered.
+    invoked before `before_position` are considered.
     """
     pieces = {to_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
     text = to_content(observed)

@@ -1,8 +1,8 @@
 """Checks whether one key's history is linearizable, by a depth-first search from each possible initial value in turn.
 
-Each operation has an invocation and a *completion* (its response). The search is *blocked* at the earliest completion
-that no order tried so far can explain. Trying every order of the earlier operations can take too long. A search that
-stays blocked therefore *probes*: it tries to prove a violation from only the operations near that completion.
+The search is *blocked* at the earliest completion that no order tried so far can explain. Trying every order of the
+earlier operations can take too long. A search that stays blocked therefore *probes*: it tries to prove a violation from
+only the operations near that completion.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Finds the last operation that observes each value of a key, so that the linearizability search has fewer states.
 
-An *observer* of a value is a read that returned it, or a compare-and-set (CAS) that expects it. For example, if no
-later read returns 1 or 2, the search need not distinguish the two orders of concurrent writes of 1 and 2.
+For example, if no later read returns 1 or 2, the search need not distinguish the two orders of concurrent writes of 1
+and 2.
 
 On a key with appends, an operation also observes the parts of its value. A read of "abc" observes an earlier value
 "ab", and an appended *piece* "c".

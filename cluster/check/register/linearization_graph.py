@@ -1,13 +1,11 @@
 """Checks one key's history for linearizability by searching a graph (Wing & Gong 1993).
 
 A node of the graph is a partial linearization: the operations that are ordered so far, and the key's resulting value.
-An edge linearizes one more *mutation*: a write, an append or a compare-and-set (CAS). For example, two concurrent
-writes give the start node two successors, one for each write that can go first. Reads need no edges: a read is
-linearized as soon as the key has the value that it returned. The history is linearizable if some path linearizes every
-successful operation.
+An edge linearizes one more mutation. For example, two concurrent writes give the start node two successors, one for
+each write that can go first. Reads need no edges: a read is linearized as soon as the key has the value that it
+returned. The history is linearizable if some path linearizes every successful operation.
 
-A read *observes* the value that it returned, and a CAS the value that it expects. To keep the graph small, all values
-that no remaining operation observes are merged into one, `UNOBSERVABLE`.
+To keep the graph small, all values that no remaining operation observes are merged into one, `UNOBSERVABLE`.
 
 Successful operations are indexed in completion order.
 """
@@ -106,7 +104,7 @@ class LinearizationGraph:
         return self._last_observers.find_last_observers_of_effects()
 
     def _find_indeterminate_effects(self, node: SearchNode) -> list[tuple[int, Value]]:
-        """Find the indeterminate mutations (those with an unknown outcome) that can go next and change the value.
+        """Find the indeterminate mutations that can go next and change the value.
 
         Return (index in `history.indeterminate`, new value) for each.
         """

@@ -1,7 +1,4 @@
-"""Builds the report of a linearizability violation that was found while a history was being recorded.
-
-The report includes a *witness*: the operations on the key that led up to the violation.
-"""
+"""Builds the report of a linearizability violation that was found while a history was being recorded."""
 
 from __future__ import annotations
 

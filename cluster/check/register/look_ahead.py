@@ -3,8 +3,7 @@
 For example, "a" and "b" are appended concurrently, and a later read returns "ba". A partial linearization (a
 `SearchNode`) that starts with "a" can be discarded at once, instead of when the search reaches the read.
 
-An *observer* is an operation that needs a particular value: a read or a compare-and-set (CAS). A *mutation* is one that
-changes the value: a write, an append or a CAS. Operations are identified by their index in an `IndexedHistory`.
+Operations are identified by their index in an `IndexedHistory`.
 """
 
 from __future__ import annotations
@@ -24,8 +23,7 @@ _MUTATIONS_PER_STEP = 50  # examining this many mutations costs as much as one s
 class _Contributors(NamedTuple):
     """The mutations that may have contributed to the value `observed`, as (index, operation) pairs.
 
-    `from_index` is where the scan of the successful operations began. An `indeterminate` mutation has an unknown
-    outcome, for example because it timed out.
+    `from_index` is where the scan of the successful operations began.
     """
 
     observed: Content

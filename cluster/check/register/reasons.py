@@ -1,8 +1,7 @@
 """Finds a simple explanation for a linearizability violation, such as "the value had already been overwritten".
 
-The *culprit* of a violation is the operation that cannot be linearized. This module explains only a culprit that is a
-successful read or compare-and-set (CAS). Such an operation *observed* a value: the one that it returned or expected. A
-`Reason` says why the key cannot have held that value at the time.
+This module explains only a culprit that is a successful read or compare-and-set (CAS). A `Reason` says why the key
+cannot have held the observed value at the time.
 """
 
 from __future__ import annotations

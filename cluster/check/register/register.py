@@ -1,15 +1,13 @@
 """Tracks all the ways in which one register's history can be linearized.
 
-Each way is a *configuration*: the register's value, and the pending operations that have already taken effect. While
-write(2) is pending on a register that held 1, the possibilities are (1, {}) and (2, {write(2)}). A read of 2 eliminates
-the first. The history is linearizable while at least one configuration remains.
+The history is linearizable while at least one configuration remains.
 
 The algorithm is just-in-time linearization (Lowe 2017, §4):
 - A write or compare-and-set (CAS) is linearized when it completes, or when a completing operation needs its effect.
 - A read is linearized as soon as the register holds its result. The tracker thus needs the result at the invocation, so
   the caller buffers the history until the read has completed.
 
-A write or CAS with an unknown outcome is *indeterminate*. It stays pending, because it may take effect at any time.
+An indeterminate write or CAS stays pending, because it may take effect at any time.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.

@@ -8,8 +8,6 @@ An `IncrementalChecker` bounds its work, so the verdict is "unknown" in two case
 - The checker gave up.
 - The checker discarded some possible linearizations and then found a violation. Such a violation is only *suspected*,
   because a discarded linearization may have been valid.
-
-A *record* is an invocation or a completion, and its *position* is its index in the history.
 """
 
 from __future__ import annotations

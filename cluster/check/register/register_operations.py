@@ -41,8 +41,7 @@ OpRecord = tuple[str, RegisterOp]
 class PendingOperations:
     """The pending operations on one register. Each has its own bit, so that a set of them is a bit mask.
 
-    An *indeterminate* write or CAS has completed with an unknown outcome. It stays pending, because it may take effect
-    at any later time.
+    An indeterminate write or CAS stays pending, because it may take effect at any later time.
 
     Attributes:
         by_bit: All pending operations.

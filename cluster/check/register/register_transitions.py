@@ -1,14 +1,13 @@
 """Linearizes a register operation that has just completed, in every possible way.
 
-The functions map configurations to configurations. A *configuration* is one way to linearize the history so far: the
-register's value, and the pending operations that have already taken effect. A set of pending operations is a bit mask,
-in which each operation is represented by its `RegisterOp.bit`.
+The functions map configurations to configurations. A set of pending operations is a bit mask, in which each operation
+is represented by its `RegisterOp.bit`.
 
 The completed operation can go in two places:
 - At the end of the linearization (`linearize_now`).
-- Just before the latest linearized write (`linearize_backdated`). This is called *backdating*. The operation must have
-  been pending when that write was linearized. For example, write(1) and write(2) overlap, and write(2) is linearized.
-  Backdating write(1) leaves the register at 2.
+- Just before the latest linearized write (`linearize_backdated`). The operation must have been pending when that write
+  was linearized. For example, write(1) and write(2) overlap, and write(2) is linearized. Backdating write(1) leaves the
+  register at 2.
 
 The returned configurations do not contain the completed operation, because it is no longer pending.
 """

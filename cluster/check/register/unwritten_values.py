@@ -1,7 +1,6 @@
 """Finds an operation that observed a value that was never written, such as a read of 3 after writes of only 1 and 2.
 
-A read *observes* the value that it returns, and a successful compare-and-set (CAS) the value that it expects. Observing
-an unwritten value proves that the history is not linearizable, without a search.
+Observing an unwritten value proves that the history is not linearizable, without a search.
 
 There are no false positives. After a write of "a" and an append of "b", for example, "ab" counts as written.
 """
@@ -99,5 +98,5 @@ def find_observer_of_unwritten_value(
 
 
 def _to_plain_text(value: Value) -> str:
-    """Return the value unchanged, except that None (the key does not exist) becomes ""."""
+    """Return the value unchanged, except that None becomes ""."""
     return value or ""

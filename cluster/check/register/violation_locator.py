@@ -1,13 +1,11 @@
 """Finds the position at which one key's history stops being linearizable.
 
-A *position* is the index of an invocation or completion in the history. The search for a linearization (`KeySearch`)
-only knows where it is *blocked*: at the first completion that it could not linearize. This module finds the violation
-at or after that position.
+The search for a linearization (`KeySearch`) only knows where it is *blocked*: at the first completion that it could not
+linearize. This module finds the violation at or after that position.
 
 In a short history, a binary search finds the shortest prefix that is not linearizable. In a long history, checking a
-whole prefix is too slow, so only its last few operations are checked. These form an *excerpt*, in which the key may
-start with any value. Since an excerpt assumes nothing about the earlier operations, a violation in it is a violation of
-the whole history.
+whole prefix is too slow, so only its last few operations are checked. These form an excerpt. Since an excerpt assumes
+nothing about the earlier operations, a violation in it is a violation of the whole history.
 """
 
 from __future__ import annotations

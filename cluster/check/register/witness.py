@@ -1,11 +1,10 @@
-"""Reduces a linearizability violation to a *witness*: a few operations that are not linearizable by themselves.
+"""Reduces a linearizability violation to a witness: a few operations that are not linearizable by themselves.
 
-For example, the witness of a stale read in a long history may be just "write 1, write 2, read 1". The operation that
-cannot be linearized, here the read, is the *culprit*. `build_witness` works in three steps:
-1. Take ever longer *excerpts* (suffixes of the history), until one is not linearizable by itself.
+For example, the witness of a stale read in a long history may be just "write 1, write 2, read 1". The read is its
+culprit. `build_witness` works in three steps:
+1. Take ever longer excerpts (suffixes of the history), until one is not linearizable by itself.
 2. Remove operations from that excerpt for as long as it stays non-linearizable.
-3. Annotate each successful read or compare-and-set (CAS) with the values that it could have *observed*, that is,
-   returned or expected.
+3. Annotate each successful read or compare-and-set (CAS) with the values that it could have observed.
 
 The work is limited by a budget that does not depend on the length of the history. If step 1 fails, the witness is
 *unproven*: it shows the culprit and the last few operations before it.

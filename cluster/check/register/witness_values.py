@@ -1,7 +1,7 @@
-"""Computes the values that annotate a *witness*, the few operations that demonstrate a linearizability violation.
+"""Computes the values that annotate a witness.
 
 For the witness "write 1, write 2, read 1", it finds what the key held before "write 1", and that the read could only
-have returned 2. A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects.
+have returned 2.
 
 The parameter `recent_history` has all of the key's operations from shortly before the witness up to the violation.
 To keep the search fast, only a slice of it, an `Excerpt`, is checked.

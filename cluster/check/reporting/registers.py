@@ -1,7 +1,6 @@
 """Formats the results of `faultline check` as text and as JSON.
 
-A *witness* is a small set of operations on one key that cannot be linearized. Its *culprit* is the operation whose
-result the others cannot explain. A key is *undecided* if the checker could neither prove nor refute linearizability.
+A key is *undecided* if the checker could neither prove nor refute linearizability.
 """
 
 from __future__ import annotations

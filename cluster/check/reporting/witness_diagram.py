@@ -1,8 +1,6 @@
 """Draws a linearizability witness as text: one lane per process, followed by a table of the operations.
 
-A *witness* is a small set of operations on one key that cannot be linearized (see `cluster.check.register.witness`).
-
-A *history position* is the place of an invocation or a return in the order of events. A *lane* is one line of text.
+A *lane* is one line of text.
 
 Invariants:
 - No line exceeds `width`, whatever names and values the history has.

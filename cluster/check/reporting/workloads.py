@@ -1,8 +1,4 @@
-"""Formats the report of `faultline check` for every workload except `lin-kv`, which `registers` covers.
-
-A *workload* is the kind of system that a history exercises, such as transactions, a counter or a broadcast. It selects
-the checker.
-"""
+"""Formats the report of `faultline check` for every workload except `lin-kv`, which `registers` covers."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
 """Checks an eventually consistent counter.
 
-Only *final reads* are checked: the reads that must show the converged value (see `final_reads`). Each must equal the
-sum of all acknowledged adds plus some subset of the indefinite adds. Any other value is the anomaly `wrong-total`.
+Only final reads are checked (see `final_reads`). Each must equal the sum of all acknowledged adds plus some subset of
+the indefinite adds. Any other value is the anomaly `wrong-total`.
 
-An *indefinite* add may or may not have taken effect. An add also counts as indefinite if it was acknowledged after the
-first final read began.
+Besides an add with an unknown outcome, an add counts as indefinite if it was acknowledged after the first final read
+began.
 
 If no read is marked as final, the history may come from Jepsen's `counter` test, which bounds every read of a grow-only
 counter. A read above the sum of all attempted adds is the anomaly `excess-total`. A read below the sum of the

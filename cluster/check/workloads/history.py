@@ -2,8 +2,8 @@
 
 An operation is *indefinite* if its outcome is `info`: it may or may not have taken effect.
 
-The table shows the values of each operation, in the format of Maelstrom and Jepsen. `f` is the name of the operation.
-A JSON array may be a Python list or a tuple.
+The table shows the values of each operation, in the format of Maelstrom and Jepsen. A JSON array may be a Python list
+or a tuple.
 
     workload         f                       invocation value        value of an `ok` completion
     echo             echo                    payload                 the response body: {"echo": payload}
@@ -45,7 +45,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         invoked_at: The position of the invocation among all records. Positions define the real-time order.
         line: The line of the invocation in the history file, or its 1-based record number.
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
-        outcome: "ok", "fail" or "info" (effect unknown). A pending operation is also "info".
+        outcome: "ok", "fail" or "info". A pending operation is also "info".
         result: The value of an `ok` completion.
         completed_at: The position of an `ok` or `fail` completion, otherwise `NEVER`.
         completion_line: Like `line`, for the completion; 0 if there is none.

@@ -1,7 +1,6 @@
 """Loads a history of one of the *non-register* workloads in `WORKLOADS`, such as sets, counters and transactions.
 
-A history is a Jepsen-style log of client operations, in JSON or in EDN (Jepsen's data notation). This module converts
-its entries to operations with JSON values, and detects which workload they belong to.
+This module converts the history's entries to operations with JSON values, and detects which workload they belong to.
 
 Histories of registers (keys that each hold one value) are loaded by `cluster.check.operations` instead.
 """

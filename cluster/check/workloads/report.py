@@ -1,7 +1,6 @@
 """Formats the result of checking the client history of a Maelstrom workload, as text and as JSON.
 
-An *anomaly* is a proven violation, such as a lost write. Its *witness* is the operations that prove it. For
-transactions, the witness can be a cycle of *dependencies*, each of which says that one transaction precedes another.
+For transactions, the witness can be a cycle of dependencies.
 
 The text is not escaped for any output format.
 """

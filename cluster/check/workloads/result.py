@@ -1,7 +1,4 @@
-"""The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics.
-
-An *anomaly* is a violation of the checked property. Its *witness* is the set of operations that proves it.
-"""
+"""The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Checks a grow-only set, which is also the model of the broadcast workload. It follows Jepsen's `set-full` checker.
 
-An element that a client tried to add becomes *known* when the add is acknowledged or a read returns the element. A
-*final read* is a read at the end of the history that must show the converged state (see `final_reads`). The anomalies
-are:
+An element that a client tried to add becomes *known* when the add is acknowledged or a read returns the element. The
+anomalies are:
 - `lost`: a final read lacks an element that was known when the read began.
 - `never-added`: a read returns an element before any client tried to add it.
 - `aborted-read`: a read returns an element although every attempt to add it failed.

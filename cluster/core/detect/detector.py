@@ -1,8 +1,7 @@
 """The failure detector, which marks a node down when its heartbeats stop arriving.
 
-A monitored node is a *subject*, and the time since its last heartbeat is its *silence*. From the past heartbeat
-intervals, the detector computes a *silence limit*, such as 400 ms for heartbeats that arrive every 100 ms. When the
-silence reaches that limit, the detector *convicts* the subject (Cassandra's term for marking it down).
+From the past heartbeat intervals, the detector computes a *silence limit*, such as 400 ms for heartbeats that arrive
+every 100 ms. When the silence reaches that limit, the detector convicts the subject.
 
 The four algorithms of the `phi` module each compute their own limit. Only the one named by `DetectPolicy.decider` takes
 effect. The others run for comparison.

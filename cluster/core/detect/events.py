@@ -1,7 +1,6 @@
 """The events and per-node status that the failure detector reports.
 
-A *subject* is a monitored node, and to *convict* it is to mark it down. Several algorithms assess each subject, but
-only the *deciding* one (`DetectPolicy.decider`) takes effect. φ is the suspicion level (see `phi`).
+Several algorithms assess each subject, but only the *deciding* one (`DetectPolicy.decider`) takes effect.
 """
 
 from __future__ import annotations

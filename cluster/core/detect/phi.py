@@ -1,7 +1,7 @@
 """Computes the failure detector's suspicion level φ, and how long a node may be silent before it is marked down.
 
-*Silence* is the time since a node's last heartbeat. φ says how unlikely that silence is for a healthy node: φ = 3 means
-a probability of 10⁻³. The node is marked down, or *convicted*, when φ reaches a threshold.
+φ says how unlikely a silence is for a healthy node: φ = 3 means a probability of 10⁻³. The node is convicted when φ
+reaches a threshold.
 
 The probability is estimated from the mean (`mean_us`) and standard deviation (`std_us`) of past heartbeat intervals.
 The `form` argument selects the algorithm:

@@ -1,8 +1,5 @@
 """Fits the updates that a peer needs into one gossip message, as in the Scuttlebutt protocol.
 
-Each node's state is a heartbeat counter and a set of versioned keys, and every node keeps a copy of every state. A
-*digest* says how recent one copy is. A *delta* carries the heartbeat and the keys that an older copy lacks.
-
 If the message is too small for all deltas, the peer's most outdated copies are updated first, and the rest wait for a
 later round. Space for heartbeats is reserved before keys are added, so large keys cannot starve failure detection.
 """

@@ -1,14 +1,12 @@
 """The gossip state machine, which spreads each node's state to all other nodes.
 
-A node's state is a small set of keys, such as "raft/leader", and three counters: its *generation* increases on every
-restart, its *heartbeat* in every gossip round, and its *version* whenever a key changes. Each node keeps a copy of
-every node's state (an `EndpointState`). In each round, it starts an exchange with a few random peers:
-1. SYN: the node sends *digests*, which say how recent each of its copies is.
-2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
+Each node keeps a copy of every node's state (an `EndpointState`). In each round, it starts an exchange with a few
+random peers:
+1. SYN: the node sends the digests of its copies.
+2. ACK: the peer sends deltas for the node's older copies, and requests updates for its own older copies.
 3. ACK2: the node sends the requested deltas.
 
 An *offer* is a local copy that is newer than the peer's. A message carries deltas for as many offers as fit in it.
-A deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
 - Only a node itself modifies its state. Other nodes relay the changes in order.

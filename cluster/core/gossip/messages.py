@@ -1,12 +1,6 @@
 """The messages with which two gossiping nodes bring their copies of every node's state up to date (Scuttlebutt).
 
-A node's state has a *generation*, which increases on every restart, a *heartbeat*, which increases in every gossip
-round, and a set of keys. Each change to a key gets the next *version* number. A `Digest` says how recent a copy is,
-such as "n3 up to version 7". A `Delta` carries the changes that the copy lacks, such as versions 8 and 9. An exchange
-has three messages: `Syn`, `Ack` and `Ack2`.
-
-A deleted key is sent as a *tombstone*, which each node purges after a grace period. A copy that has missed a purged
-tombstone must be *reset*: it discards its keys and receives them all again.
+An exchange has three messages: `Syn`, `Ack` and `Ack2`.
 
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """

@@ -1,7 +1,6 @@
 """The inputs of `Gossip.step` and its output, `GossipReady` (named after `Ready` in etcd's raft package).
 
-Each node publishes its own *application keys*, which gossip copies to all other nodes. A *rumour* is an application key
-that an operator sets in order to watch it spread.
+Each node publishes its own *application keys*, which gossip copies to all other nodes.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ class SetKey(msgspec.Struct, frozen=True):
 
 
 class DeleteKey(msgspec.Struct, frozen=True):
-    """Deletes an application key of this node. The deletion marker (*tombstone*) is kept for a grace period."""
+    """Deletes an application key of this node. The tombstone is kept for a grace period."""
 
     key: str
 

@@ -12,10 +12,8 @@ class EndpointSnapshot(msgspec.Struct, frozen=True, array_like=True):
     """One node's copy of the gossip state of `node`.
 
     Attributes:
-        generation: Increases each time `node` restarts.
-        heartbeat: Increases in each gossip round of `node`.
         max_version: The highest key version in this copy.
-        gc_version: Tombstones (markers of deleted keys) up to this version have been purged.
+        gc_version: Tombstones up to this version have been purged.
         keys: The keys in version order, including tombstones.
         tombstones: Each deleted key, with its purge time on the clock of the node that holds this copy.
     """

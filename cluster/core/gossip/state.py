@@ -1,12 +1,10 @@
 """One node's gossip state, and the rules for updating another node's copy of it (van Renesse et al. 2008, §3).
 
-The state is a set of keys, and each change to a key gets the next *version* number. A peer whose copy is at version 7
-thus needs only the changes from 8 on, which it receives in a *delta*. The state also has a *heartbeat* counter, and a
-*generation* that increases on every restart. A higher generation replaces the whole state.
+A peer whose copy is at version 7 needs only the changes from 8 on, which it receives in a delta. A higher generation
+replaces the whole state.
 
-Deleting a key leaves a *tombstone*, so that the deletion spreads like any other change. Tombstones are purged after a
-grace period, and `gc_version` is the version up to which they have been purged. A copy at a lower version may still
-hold deleted keys. That copy is therefore *reset*: it discards its keys and receives them all again.
+`gc_version` is the version up to which tombstones have been purged. A copy at a lower version may still hold deleted
+keys. That copy is therefore reset.
 
 Invariants:
 - Keys are stored and sent in version order, so a delta stays valid if its end is cut off.

@@ -1,8 +1,6 @@
 """The gossip state and settings that a node reports periodically to the invariant monitors.
 
-Each node owns a set of keys, which gossip copies to the other nodes. A node numbers its key changes with increasing
-*versions*, and a deleted key leaves a tombstone until it is purged. *Workload keys* are keys that the nodes set and
-delete only to test deletion (see `key_workload`).
+*Workload keys* are keys that the nodes set and delete only to test deletion (see `key_workload`).
 
 Recordings store the fields of these structs by position, so append new fields and give them defaults.
 """

@@ -1,8 +1,8 @@
 """The key-value store's recent changes, which serve watches and reads of past revisions.
 
-A *revision* is the store's counter of writes. One write can change several keys, but each key only once. Each *change*
-is stored with the value that it replaced. For example, to read a key at revision 5, find its first change after
-revision 5 and take the replaced value. If there is no such change, the current value applies.
+One write can change several keys, but each key only once. Each *change* is stored with the value that it replaced. For
+example, to read a key at revision 5, find its first change after revision 5 and take the replaced value. If there is no
+such change, the current value applies.
 
 *Compaction* discards the changes up to some revision, after which earlier revisions can no longer be read. Changes are
 numbered from 0 in revision order, and keep their numbers after a compaction.

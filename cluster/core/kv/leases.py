@@ -1,7 +1,6 @@
-"""The key-value store's leases. A lease expires unless a client renews it, and its keys are then deleted.
+"""The key-value store's leases.
 
-All times are *lease time*: timestamps that the Raft leader writes into log entries, so that all replicas expire a
-lease at the same point in the log.
+All times are lease time (see `lease_clock`).
 
 Invariants (`lease_clock` enforces the first two):
 - Replicas expire leases by the timestamps in the log, never by their own clocks.

@@ -1,7 +1,5 @@
 """The state machine that Raft replicates: applies log entries to the keys, leases and client sessions.
 
-*Lease time* is the timestamp that the leader records in the log to expire leases and sessions (see `lease_clock`).
-
 Invariants:
 - The state depends only on the applied entries, so replicas that have applied the same log prefix are equal.
 - An entry's content never makes `apply` raise. A malformed entry is a failed write on every replica.

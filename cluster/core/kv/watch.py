@@ -4,9 +4,9 @@ For example, a client that watches `jobs/` receives each put and delete under th
 *batches*, one per reply. For flow control, each watch has a *credit*: the number of batches that may still be sent.
 Sending a batch uses one credit, and the client's acknowledgement returns it.
 
-The store's *revision* counts its writes. One write can change several keys, so the changes in the store's history have
-their own *change numbers*. A watch has no buffer, only a *cursor*: the number of the next change to scan. The watch is
-cancelled if the client is too slow, or if compaction discards a change that the cursor has not reached.
+One write can change several keys, so the changes in the store's history have their own *change numbers*. A watch has no
+buffer, only a *cursor*: the number of the next change to scan. The watch is cancelled if the client is too slow, or if
+compaction discards a change that the cursor has not reached.
 
 A client's `Watch` request opens a watch. The replica keeps the watch's state in a `Watcher`, and identifies the watch
 by an integer *token*.

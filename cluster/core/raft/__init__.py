@@ -9,4 +9,7 @@ All mutable state is in `state.RaftState`. The protocol rules are functions that
     read_index, lease            linearizable reads
     membership, reconfiguration  cluster membership changes
     snapshots, snapshot_sender   log compaction and InstallSnapshot
+
+A *configuration* is a cluster membership, stored as a log entry. It lists the voters and the *learners*, which receive
+the log but do not vote. A *broadcast* is a numbered heartbeat to all followers. The *hard state* is the term and vote.
 """

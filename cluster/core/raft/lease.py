@@ -1,8 +1,8 @@
 """The leader lease, which allows reads without a quorum round trip (Raft thesis §6.4.1).
 
 After a message from the leader, a follower rejects other candidates for the minimum election timeout (see
-`RaftState.leader_lease_reason`). A *broadcast* is a numbered heartbeat to all followers. Once a quorum has acknowledged
-a broadcast, no other leader can be elected for the minimum election timeout, counted from the broadcast's *send* time.
+`RaftState.leader_lease_reason`). Once a quorum has acknowledged a broadcast, no other leader can be elected for the
+minimum election timeout, counted from the broadcast's *send* time.
 
 Invariants:
 - The lease is 10% shorter than the minimum election timeout, to allow for clock drift. A larger drift can cause stale

@@ -1,7 +1,7 @@
 """Raft cluster configurations, which say which nodes vote, and the steps between them (paper §6, thesis chapter 4).
 
 A membership change appends one or more configurations to the log. For example, replacing n3 with n4 takes three:
-1. n4 joins as a *learner*, which receives the log but does not vote.
+1. n4 joins as a learner.
 2. Once n4 has caught up, the cluster enters *joint consensus*, in which a decision needs a majority of the old voters
    and a majority of the new voters.
 3. The new voters take over, and n3 is no longer a member.

@@ -3,8 +3,8 @@
 A leader that was deposed without noticing would return stale data. The ReadIndex protocol prevents this without
 appending a log entry:
 1. A read arrives and waits. It is identified by a number, its *context*.
-2. The leader sends a *broadcast*: a heartbeat to all followers, numbered by `seq`. The waiting reads form one *round*,
-   and the current commit index becomes their *read index*.
+2. The leader sends a broadcast, numbered by `seq`. The waiting reads form one *round*, and the current commit index
+   becomes their *read index*.
 3. A quorum acknowledges the broadcast. The round's reads may be served once their read index is applied.
 
 Invariants:

@@ -103,7 +103,7 @@ RaftInput = (
 
 
 class Persist(msgspec.Struct, frozen=True, gc=False):
-    """A disk write: store `hard_state` (term and vote) and `snapshot`, truncate the log, then append `entries`.
+    """A disk write: store `hard_state` and `snapshot`, truncate the log, then append `entries`.
 
     Attributes:
         token: The value to pass back in `Persisted`.

@@ -1,8 +1,8 @@
 """Carries out membership changes, such as "replace n3 with n4", on the Raft leader (paper §6, thesis chapter 4).
 
 `on_change` starts a change by appending a configuration to the log. Whenever the latest configuration is committed,
-`advance_change` takes the next step. New nodes join as *learners*, which receive the log but do not vote. They are
-promoted to voters once they have caught up. A request that arrives in the meantime is merged into the pending change.
+`advance_change` takes the next step. New nodes join as learners. They are promoted to voters once they have caught up.
+A request that arrives in the meantime is merged into the pending change.
 
 A leader that removes itself keeps leading until the removal is committed, but no longer counts towards the quorum. It
 then transfers leadership.

@@ -1,7 +1,7 @@
 """Log replication and commitment on leaders and followers (Raft paper §5.3, §5.4).
 
-A *broadcast* is a heartbeat to all followers, numbered by `seq`. Each broadcast starts a *ReadIndex round*: the reads
-that were waiting are confirmed once a quorum acknowledges that broadcast.
+Each broadcast starts a *ReadIndex round*: the reads that were waiting are confirmed once a quorum acknowledges that
+broadcast.
 
 Invariants, unless an injected bug is enabled:
 - A leader only appends to its log. A follower deletes entries only from the first one that conflicts with the leader.

@@ -3,9 +3,6 @@
 The other modules of this package implement the protocol as functions that take a `RaftState`. They run only during a
 *step*: one call of `Raft.step`, which processes one input, such as a message or a timer.
 
-A *configuration* lists the cluster's voters and non-voting members. A *broadcast* is a heartbeat that the leader sends
-to all followers. Broadcasts are numbered, so that the leader knows which one a follower has acknowledged.
-
 Invariants:
 - `term` never decreases. Within a term, `vote` changes only from None to a node.
 - `commit` never decreases and never exceeds the last log index.

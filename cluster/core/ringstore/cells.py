@@ -1,7 +1,5 @@
 """The ring store's data model and its last-write-wins conflict resolution.
 
-Each key has a *row*, which maps column names to *cells*: values with their write timestamps.
-
 Invariants:
 - Merging is commutative, associative and idempotent, so replicas that received the same cells in any order are equal.
 - A cell keeps its original timestamp when hinted handoff, repair or streaming copies it to another replica.
@@ -20,7 +18,7 @@ class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         stamp: The write timestamp. The cell with the higher timestamp wins.
-        value: The value, or None for a deletion (a *tombstone*).
+        value: The value, or None for a tombstone.
         over: The timestamp of the cell that the writer had read and meant to overwrite, or 0. It never affects which
             cell wins. Replicas use it to detect concurrent writes, which last-write-wins would otherwise hide.
     """

@@ -1,8 +1,5 @@
 """The ring store's consistency levels: how many replicas must respond to a request, and in which data centres.
 
-The *ring store* is a Cassandra-style replicated database. A *hint* is a write that a coordinator stores for a replica
-that missed it. A *pending replica* is a node that will own the key once a change of the ring's membership is complete.
-
 Invariants:
 - Only responses from replicas count towards a consistency level. Hints do not.
 - A write requires one extra response for each pending replica. The replicas that acknowledge it then overlap with a

@@ -1,8 +1,7 @@
 """The inputs and effects of the ring store's state machine, which does no I/O itself.
 
-A *runtime* passes in one input at a time, and performs the returned *effects* in order. For example, a replica that
-receives a write (`MessageReceived`) returns the effect `Persist`. The runtime writes to disk and then passes in
-`Persisted`, to which the replica responds with a `Send` of its acknowledgement.
+For example, a replica that receives a write (`MessageReceived`) returns the effect `Persist`. The runtime writes to
+disk and then passes in `Persisted`, to which the replica responds with a `Send` of its acknowledgement.
 
 Disk writes may complete asynchronously, but the runtime must report them in the order in which they were issued.
 """
@@ -87,7 +86,7 @@ class Persist(msgspec.Struct, frozen=True):
     """An atomic disk write.
 
     Attributes:
-        rows: The data to merge into the stored rows, as (key, cells by column). A cell is a value with its timestamp.
+        rows: The data to merge into the stored rows, as (key, cells by column).
         hints: Hints to store, with their numbers.
         deleted_hints: The numbers of hints to delete.
         purged_tombstones: Tombstones to remove unless they were overwritten, as (key, column, timestamp).
@@ -132,7 +131,7 @@ StoreEffect = Send | Persist | SendReply | Trace | Publish
 
 
 class SeedsDiscovered(msgspec.Struct, frozen=True):
-    """An input with *seeds* from service discovery: the nodes from which a starting node learns the ring."""
+    """An input with seeds from service discovery."""
 
     seeds: tuple[NodeId, ...]
 

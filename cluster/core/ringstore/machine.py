@@ -1,10 +1,8 @@
-"""The state machine of one node of the ring store, a leaderless replicated store like Cassandra.
+"""The state machine of one node of the ring store.
 
-Every node acts both as a *coordinator*, which forwards a client's request to the key's replicas, and as a replica. The
-*ring* is the cluster membership, which assigns key ranges to nodes. A node that is removed from the ring wipes its
-disk, and copies (*streams*) its ranges from its peers when it rejoins.
+Every node acts both as a coordinator and as a replica. A node that is removed from the ring wipes its disk, and copies
+(*streams*) its ranges from its peers when it rejoins.
 
-`RingStore.step` takes one input, such as a message, and returns *effects*, such as messages to send and disk writes.
 The module `cluster.core.ringstore.effects` defines the input and effect types.
 
 Invariants:
@@ -73,8 +71,7 @@ PURGE_EVERY_US: Micros = SECOND
 class RingStore:
     """One node's store.
 
-    `rows` and `hints` (writes kept for unreachable replicas) are recovered from disk. `generation` increases on every
-    restart.
+    `rows` and `hints` are recovered from disk. `generation` increases on every restart.
     """
 
     def __init__(

@@ -1,10 +1,6 @@
-"""The internode messages, client requests and replies of the ring store, a leaderless store modelled on Cassandra.
+"""The internode messages, client requests and replies of the ring store.
 
 The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
-
-A *row* maps columns to timestamped values, called *cells*, and its *digest* is its hash. A *leaf* is a bucket of rows
-that anti-entropy compares by one hash. A *token* is a position on the hash ring. The *shadow round* is the startup
-phase in which a node learns the ring. A *hint* is a write that is stored for later delivery to a replica that is down.
 """
 
 from __future__ import annotations

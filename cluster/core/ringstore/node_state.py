@@ -1,9 +1,6 @@
 """The state that the components of one ring store node share: its rows, the ring, timers and pending output.
 
-The ring store is a Cassandra-style database. The *ring* assigns keys to nodes. A *row* holds the data of one key, as
-one *cell* (a timestamped value) per column.
-
-The node does no I/O. It handles one input at a time (a *step*) and returns *effects* for its runtime to perform. For
+The node does no I/O. It handles one input at a time (a *step*) and returns effects for its runtime to perform. For
 example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 
 Invariant: data enters `NodeState.rows` only once it is durable, so no read returns data that a crash could lose.

@@ -1,12 +1,12 @@
 """Maps each key of the ring store to the nodes that store it, its *replicas*.
 
-A *token* is a position on a hash ring. Each node owns some tokens, and a key's token is its hash. With a replication
-factor of 3, for example, a key's replicas are the first three nodes that follow its token on the ring. If the factor is
-set per data centre, nodes in distinct racks are preferred.
+Each node owns some tokens, and a key's token is its hash. With a replication factor of 3, for example, a key's replicas
+are the first three nodes that follow its token on the ring. If the factor is set per data centre, nodes in distinct
+racks are preferred.
 
-The nodes' tokens divide the ring into *ranges*, and all keys in a range have the same replicas. The current replicas of
-a range are its *natural replicas*. While nodes join or leave, a node that may gain the range is a *pending replica*. It
-receives the range's writes, but never substitutes for a natural replica.
+All keys in a range have the same replicas. The current replicas of a range are its *natural replicas*. While nodes join
+or leave, a node that may gain the range is a *pending replica*. It receives the range's writes, but never substitutes
+for a natural replica.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
-"""Coordinates a read in the Cassandra-style ring store: queries the replicas of a key and combines their responses.
+"""Coordinates a read in the ring store: queries the replicas of a key and combines their responses.
 
 For example, a QUORUM read of a key with three replicas proceeds as follows:
-1. The coordinator requests the row from one replica, and only the row's *digest* (hash) from a second.
+1. The coordinator requests the row from one replica, and only the row's digest from a second.
 2. If they respond too slowly, it also queries the third replica (*speculative retry*).
-3. If the digests differ, it requests the full rows. The result has the newest *cell* (timestamped value) of each
-   column.
+3. If the digests differ, it requests the full rows. The result has the newest cell of each column.
 4. It sends the result to the responders that were out of date (*read repair*), and replies to the client.
 
 Invariants:

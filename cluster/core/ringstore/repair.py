@@ -1,8 +1,5 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-A *range* is a segment of the hash ring. It is divided into *leaves*: buckets of rows with one hash each (see
-`rows.Rows`). A row consists of *cells*, which are timestamped column values.
-
 A *comparison*, or session, repairs one range. A *round* runs one comparison for each range that this node coordinates.
 
 Invariants:

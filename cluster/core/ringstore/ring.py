@@ -1,7 +1,7 @@
-"""The ring store's membership. The *ring* maps each node to an *entry*: its status, location and tokens.
+"""The ring store's membership.
 
-A *token* is a position on the hash ring. An entry's *epoch* increases each time the node rejoins after a removal.
-Merging keeps the newer of two entries, so nodes converge on the same ring in whatever order gossip arrives.
+An entry's *epoch* increases each time the node rejoins after a removal. Merging keeps the newer of two entries, so
+nodes converge on the same ring in whatever order gossip arrives.
 
 Invariants:
 - Of two entries for a node, the one with the higher epoch wins. Within an epoch, the status that comes later in

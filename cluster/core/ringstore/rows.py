@@ -1,9 +1,6 @@
 """A node's rows in memory, with the hashes that replicas compare to find the rows that differ.
 
-A row maps column names to *cells*, which are timestamped values. Each row has a hash, its *digest*.
-
-A key's *token* is its position on the hash ring, and `Placement` divides the ring into numbered *ranges*. Each range is
-split into buckets, called *leaves* as in a Merkle tree. A leaf's hash is the XOR of the digests of its rows.
+`Placement` numbers the ranges. A leaf's hash is the XOR of the digests of its rows.
 """
 
 from __future__ import annotations

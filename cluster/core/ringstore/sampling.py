@@ -15,7 +15,7 @@ SAMPLE_ONE_KEY_IN = 100  # each round samples 1% of the keys, and at least one
 
 
 class InconsistencySampler:
-    """Sends the hashes (*digests*) of sampled rows to remote replicas, which compare them with their own.
+    """Sends the digests of sampled rows to remote replicas, which compare them with their own.
 
     A node sends digests only if its setting `inconsistency_metric` is on. It always responds to other nodes' digests.
     """

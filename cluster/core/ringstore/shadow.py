@@ -1,8 +1,8 @@
 """The *shadow round*, as in Cassandra: a starting node learns the cluster membership before it serves or gossips.
 
-The membership, called the *ring*, may have changed while the node was down. For example, the node itself may have been
-removed. So the node does not trust the ring on its disk, and requests the current one from a few known nodes, its
-*seeds*. As soon as a serving node responds, the starting node adopts that node's ring and starts serving.
+The ring may have changed while the node was down. For example, the node itself may have been removed. So the node does
+not trust the ring on its disk, and requests the current one from its seeds. As soon as a serving node responds, the
+starting node adopts that node's ring and starts serving.
 
 After a restart of the whole cluster, no node is serving. A node therefore starts with its own ring in two cases:
 - It is a seed itself, and either all other seeds are also starting or the round has timed out.

@@ -1,6 +1,6 @@
 """Generates write timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
 
-The ring store, a Cassandra-style database, uses them to resolve conflicts by last-write-wins.
+The ring store uses them to resolve conflicts by last-write-wins.
 
 Invariants:
 - The timestamps of one generator strictly increase, even if the wall clock steps backwards.

@@ -1,9 +1,7 @@
 """Changes the membership of the ring store: removes a node, and lets a removed node rejoin.
 
 For example, when n3 is removed, other nodes take over its ranges of keys. Each of them first *streams* the ranges that
-it gains: it copies their rows from the current replicas. Nodes follow the change through gossiped *ring entries*. A
-ring entry holds one node's status and its *epoch*, a number that increases with each rejoin. A *coordinator*
-is a node that accepts client requests and forwards them to the replicas.
+it gains: it copies their rows from the current replicas. Nodes follow the change through gossiped ring entries.
 
 A removal:
 1. The node's status becomes REMOVING. The nodes that gain its ranges start to receive writes for them.
@@ -257,5 +255,5 @@ class Topology:
 
 
 def _without_tokens(entry: RingEntry) -> RingEntry:
-    """Drop the tokens (hash ring positions), data centre and rack. A node may publish these only for itself."""
+    """Drop the tokens, data centre and rack. A node may publish these only for itself."""
     return RingEntry(entry.epoch, entry.standing)

@@ -1,7 +1,6 @@
-"""Coordinates writes in the ring store, a leaderless replicated store modelled on Dynamo and Cassandra.
+"""Coordinates writes in the ring store.
 
 The coordinator sends a write to the replicas, and replies to the client once enough of them have acknowledged.
-A *hint* is a copy of the write that the coordinator keeps for a replica that missed it (see `hints`).
 
 Invariants:
 - If too few replicas are alive for the consistency level, the write fails before anything is sent.

@@ -1,7 +1,7 @@
 """Checks that acknowledged writes can still be read at the end of a run.
 
-A *slot* is a key that the workload writes only once (see `maelstrom.workloads.durable_kv`). The *final reads*
-read the slots back at the end of the run, and each of them must return the written value.
+A *slot* is a key that the workload writes only once (see `maelstrom.workloads.durable_kv`). The final reads read the
+slots back at the end of the run, and each of them must return the written value.
 
 A write is *lost* if its slot was read and no read returned the value. If some reads returned the value and others did
 not, the check also fails, but reports stale reads instead of a loss, because a replica may only be lagging.
@@ -22,8 +22,8 @@ from cluster.telemetry.violations import ViolationDetail
 class DurabilityCheck:
     """Finds lost writes and stale reads. `names` maps node IDs to server names.
 
-    Call `feed` with each history line (an operation's invocation or result) for a slot, and then call `finish`. The
-    timestamps of the lines must be relative to the start of the lab.
+    Call `feed` with each history line for a slot, and then call `finish`. The timestamps of the lines must be relative
+    to the start of the lab.
     """
 
     name = "acked"

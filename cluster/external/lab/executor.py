@@ -113,7 +113,7 @@ class UserNodeExecutor(CommandExecutor):
         return response.text
 
     async def _step(self) -> str:
-        """Execute `step`, which advances a frozen (fully paused) lab by one message.
+        """Execute `step`, which advances a frozen lab by one message.
 
         Deliver the message, resume its receiver until that node is idle, and pause the node again.
         """

@@ -11,9 +11,9 @@ from cluster.telemetry.traffic import CitedOperation
 class FinalResult(NamedTuple):
     """The outcome of a workload's final check.
 
-    `witness` describes the operations that prove a violation. If the history gave the checker nothing to test, the
-    check is *vacuous*, and `vacuous_reason` says why. Otherwise `vacuous_reason` is empty. `cited` links the
-    rows of `witness` to their messages. `warnings` describes irregularities that show no lost or wrong data.
+    If the history gave the checker nothing to test, the check is *vacuous*, and `vacuous_reason` says why. Otherwise
+    `vacuous_reason` is empty. `cited` links the rows of `witness` to their messages. `warnings` describes
+    irregularities that show no lost or wrong data.
     """
 
     status: CheckStatus

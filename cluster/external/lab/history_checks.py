@@ -1,7 +1,6 @@
 """Adapts the checker of each workload to a stream of history lines.
 
-A *history line* is the invocation or the completion of one client operation. The lin-kv workload (a linearizable
-key-value store) is checked while it runs, and all others at the end of the run.
+The lin-kv workload is checked while it runs, and all others at the end of the run.
 """
 
 from __future__ import annotations

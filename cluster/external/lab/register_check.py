@@ -1,8 +1,7 @@
-"""Checks the lin-kv (key-value store) workload for linearizability while it runs.
+"""Checks the lin-kv workload for linearizability while it runs.
 
-The *live checker* (`cluster.check.live_checker`) checks each operation as it arrives, but may leave a key undecided.
-At the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the
-*witness*: the operations that prove a violation.
+The *live checker* (`cluster.check.live_checker`) checks each operation as it arrives, but may leave a key undecided. At
+the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the witness.
 """
 
 from __future__ import annotations

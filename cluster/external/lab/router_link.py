@@ -1,7 +1,4 @@
-"""The connection to the router from the supervisor, the process that manages the cluster.
-
-The *router* is the process that carries the messages between user-supplied nodes and runs the workload clients.
-"""
+"""The connection to the router from the supervisor."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The *target*: the system under test, as the supervisor sees it.
+"""Describes the target, as the supervisor sees it.
 
 `describe_target` reduces message nodes and servers to the same description, from which the lab works.
 """

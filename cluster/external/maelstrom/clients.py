@@ -1,8 +1,6 @@
 """Sends the clients' requests to the nodes, validates the responses, and records both for the checker.
 
-The record is a Jepsen-style *history* with two lines per operation. For example, a write is recorded as `invoke` when
-it is sent. Its second line has the outcome: `ok`, `fail` (it had no effect) or `info` (its effect is unknown). A read
-has no effect, so it is recorded as `fail` instead of `info`.
+A read has no effect, so an unsuccessful one is recorded as `fail` instead of `info`.
 
 The history identifies a client by a *process number*, which is unrelated to operating system processes. Each number has
 at most one unfinished operation, so a client takes a new number after a timeout or an `info` outcome.

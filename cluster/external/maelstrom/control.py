@@ -1,11 +1,7 @@
 """The control messages between a lab's supervisor process and its router process.
 
-The *supervisor* controls the lab, and the *router* carries the traffic of the user's programs. For example, the
-supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same `request_id`.
-
-The user's programs are of one of two kinds. Either they exchange JSON messages on stdin and stdout, or they are
-*servers* such as etcd, which use sockets. A server can have an *adapter*: a separate program that translates the test
-clients' requests into the server's protocol.
+For example, the supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same
+`request_id`.
 
 Control messages are never recorded, so their format can change.
 """

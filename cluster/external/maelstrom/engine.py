@@ -1,17 +1,16 @@
-"""The core of the *router*, the process that carries all messages between user-supplied nodes and their clients.
+"""The core of the router for message nodes.
 
 For example, when n1 prints a JSON message for n2, `Engine` parses the line, applies the network faults, and queues the
-line for n2's stdin. It also runs commands from the *supervisor*, the process that controls the lab (the local
-cluster).
+line for n2's stdin. It also runs commands from the supervisor.
 
 `Engine` does no I/O. Its caller repeats these steps:
 1. Update the clock, and pass the nodes' output to `receive`.
 2. Call `advance` for the work that is due at an exact time, and `tick` for the periodic checks.
 3. Write the buffers of `network.inboxes` to the nodes, and send the reports in `outbox` to the supervisor.
 
-The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge. When
-they are complete, `Engine` sets `unconfirmed_finish_request`. The caller then sends the final traffic counters (see
-`count_traffic`) to the supervisor, and calls `confirm_finish`, which responds to the command.
+The `finish` command ends a run with the final reads. When they are complete, `Engine` sets
+`unconfirmed_finish_request`. The caller then sends the final traffic counters (see `count_traffic`) to the supervisor,
+and calls `confirm_finish`, which responds to the command.
 """
 
 from __future__ import annotations

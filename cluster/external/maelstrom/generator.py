@@ -1,7 +1,6 @@
 """Schedules a workload's operations: `Generator` during the run, and `FinalReads` at its end.
 
-The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to. In
-one *round*, every node is read once. Rounds repeat until the nodes converge or a deadline passes.
+In one *round* of final reads, every node is read once. Rounds repeat until the nodes converge or a deadline passes.
 
 Neither class sets a timer. The caller must call `advance` when `clock` reaches `next_due_us`.
 """

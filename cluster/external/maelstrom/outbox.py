@@ -1,9 +1,8 @@
 """The router's clock, and the buffer for the reports that the router sends to the lab's supervisor process.
 
-The *router* is the process that carries the messages of user-supplied nodes and runs the workload clients. A *report*
-is any message from the router to the supervisor, for example:
+A *report* is any message from the router to the supervisor, for example:
 - A telemetry event.
-- A batch of *history lines*, each of which is the invocation or the result of a client operation.
+- A batch of history lines.
 - A *problem*: a node's misbehavior, such as output that violates the protocol.
 """
 
@@ -24,8 +23,8 @@ _LINE_OVERHEAD_BYTES = 400  # the estimated size of a history line without its v
 class Clock:
     """The current time, which the router's main loop sets.
 
-    `lab_us` is used for timeouts and delays. It stops while the user has frozen the lab (the local cluster).
-    `machine_us` is used for timestamps, and never stops.
+    `lab_us` is used for timeouts and delays. It stops while the user has frozen the lab. `machine_us` is used for
+    timestamps, and never stops.
     """
 
     __slots__ = ("lab_us", "machine_us")

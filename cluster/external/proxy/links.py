@@ -1,7 +1,6 @@
 """Keeps the proxy's current faults and traffic counters for each link between servers. Does no I/O.
 
-A *link* is one direction between two servers. For example, a connection that n1 opens to n2 uses two links: n1 to n2
-for its requests, and n2 to n1 for the responses.
+A connection that n1 opens to n2 uses two links: n1 to n2 for its requests, and n2 to n1 for the responses.
 
 An ordinary partition *holds* the bytes of open connections and *stalls* new connections until it heals. A partition
 created by the `reject` command resets or refuses connections instead.

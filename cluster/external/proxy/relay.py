@@ -1,6 +1,6 @@
 """Relays the bytes of one proxied connection through a delay queue in each direction.
 
-The *caller* is the process that connected to the proxy, and the *target* is the process behind the proxy.
+The *target* is the process behind the proxy.
 
 Invariants:
 - A partition is a black hole: it hides data, EOF and errors until it heals. Only `Relay.reset` bypasses the queues.

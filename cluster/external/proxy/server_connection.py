@@ -1,7 +1,6 @@
 """One TCP connection through the proxy in front of a server: applies network faults, and counts the traffic.
 
-The *caller* is the process that connected to the proxy. A *link* is one direction between the caller and the server,
-and has its own faults and counters. An *end* (`RelayEnd`) is the proxy's socket to the caller or to the server.
+Each link has its own faults and counters. An *end* (`RelayEnd`) is the proxy's socket to the caller or to the server.
 
 Invariants:
 - A fault applies to the direction in which bytes flow, whichever side opened the connection.

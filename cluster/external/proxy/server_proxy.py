@@ -1,13 +1,12 @@
-"""The fault-injecting TCP proxy in front of a lab's servers, which are real programs such as etcd.
+"""The fault-injecting TCP proxy in front of a lab's servers.
 
 For example, the server n1 reaches n2 by connecting to n2's proxy port. The proxy asks the kernel which process opened
 the connection, finds n1, and relays the data subject to the faults between n1 and n2.
 
-The process that opened a connection is its *caller*; the kernel knows it as the owner of the connecting socket. A
-caller that is not a server but runs as the same user is a *client*, and no fault applies to it. Connections from other
-users are refused.
+The kernel knows the caller as the owner of the connecting socket. A caller that is not a server but runs as the same
+user is a *client*, and no fault applies to it. Connections from other users are refused.
 
-Faults and traffic counters are kept per *link*, which is one direction between a caller and a server.
+Faults and traffic counters are kept per link.
 
 Invariant: the proxy listens and connects only on 127.0.0.1.
 """

@@ -1,7 +1,4 @@
-"""Runs in a new node process: creates its pipes, passes them to the router, and executes the user's program.
-
-The *router* is the process that carries messages between the nodes, through each node's stdin and stdout.
-"""
+"""Runs in a new node process: creates its pipes, passes them to the router, and executes the user's program."""
 
 from __future__ import annotations
 

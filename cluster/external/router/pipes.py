@@ -1,8 +1,7 @@
 """The router's ends of one node process's stdin, stdout and stderr. No operation blocks.
 
-The *router* is the process that carries the messages of user-supplied nodes: it reads them from the sender's stdout,
-and writes them to the receiver's stdin. If a node *floods* the router with messages, the router stops reading from that
-node for a while.
+The router reads messages from the sender's stdout, and writes them to the receiver's stdin. If a node *floods* the
+router with messages, the router stops reading from that node for a while.
 """
 
 from __future__ import annotations

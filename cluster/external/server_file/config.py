@@ -1,11 +1,9 @@
 """Parses and validates a server file.
 
-A *server file* is a TOML file that describes how to run real servers, such as etcd, in a lab. Its strings can be
-*templates*, which contain placeholders such as `{data}` for the server's data directory.
+The file's strings can be *templates*, which contain placeholders such as `{data}` for the server's data directory.
 
-Each `[server.NAME]` table defines a *group* of identical servers, its *instances*. For example, `[server.etcd]` with
-`count = 3` has the instances etcd1, etcd2 and etcd3. A table can inherit keys from another one with `extends`. A
-*probe* is a request that tests whether a server is ready, or whether it is the leader.
+The servers of a group are its *instances*. For example, `[server.etcd]` with `count = 3` has the instances etcd1, etcd2
+and etcd3. A table can inherit keys from another one with `extends`.
 
 Invariants of a parsed file:
 - Every placeholder can be expanded.

@@ -1,8 +1,4 @@
-"""Reads a server file from disk, and checks that its programs are installed.
-
-A *server file* is a TOML file in which the user declares real servers to test, such as etcd. It may also name an
-*adapter*, a program that acts as the client of such a server.
-"""
+"""Reads a server file from disk, and checks that its programs are installed."""
 
 from __future__ import annotations
 

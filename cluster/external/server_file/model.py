@@ -1,7 +1,6 @@
-"""The parsed contents of a *server file*: a TOML file that describes real servers, such as etcd, for a lab to run.
+"""The parsed contents of a server file.
 
-Each `[server.NAME]` table defines a *group* of servers. For example, `[server.etcd]` with `count = 3` yields three
-`Server` structs, one per process.
+The table `[server.etcd]` with `count = 3` yields three `Server` structs, one per process.
 
 After parsing, strings may still contain placeholders, such as `{data}` for the server's data directory. *Expansion*
 (`placeholders.expand_servers`) returns the same structs with the placeholders replaced.
@@ -21,8 +20,7 @@ LOOPBACK: Final = "127.0.0.1"
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
     """A health request to a server, and the regular expressions to search for in the response.
 
-    A *readiness probe* uses `expect`. A *role probe*, which asks whether the server is a leader, uses `leader` and
-    `term`.
+    A readiness probe uses `expect`. A role probe uses `leader` and `term`.
 
     Attributes:
         url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface.

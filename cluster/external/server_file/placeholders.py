@@ -1,10 +1,8 @@
-"""Expands the placeholders in a *server file*, the TOML file that describes real servers, such as etcd, for a lab.
+"""Expands the placeholders in a server file.
 
 A *placeholder* is a name in braces, and the name may contain dots. For example, `{data}` is the server's data
 directory, and `{peer.proxy}` is the port of the proxy in front of its port named "peer". Other braces, as in JSON or in
 the regular expression `a{2,3}`, are literal, and `{{name}}` stands for the text `{name}`.
-
-One table, such as `[server.etcd]`, can describe several servers. They form a *group*.
 
 Invariant: substituted values are never expanded again.
 """

@@ -1,4 +1,4 @@
-"""Exchanges Maelstrom messages with an *adapter*: a user's program that translates workload requests for one server.
+"""Exchanges Maelstrom messages with an adapter.
 
 An adapter reads JSON messages on stdin and writes them to stdout, like a Maelstrom node without peers. It acknowledges
 the `init` message, and responds to each client request.

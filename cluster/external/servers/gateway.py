@@ -4,7 +4,7 @@ The workload (`maelstrom.clients.Clients`) sends its requests as JSON messages i
 records the responses in the history. For each server, one of two components translates these messages to the server's
 own protocol:
 - A *built-in client*, which exists for etcd and Redis.
-- An *adapter*, a user's program that exchanges messages on stdin and stdout. It must first acknowledge `init`.
+- An adapter. It must first acknowledge `init`.
 
 Invariant: no network fault applies to these requests, even if they pass through a proxy that injects faults into the
 traffic between servers.

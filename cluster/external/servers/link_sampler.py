@@ -1,7 +1,6 @@
 """Converts cumulative traffic counters to the rates and totals of a `TrafficCounted` event.
 
-The counters come from the fault-injecting TCP proxy in front of the cluster's servers. It counts per *link*, which is
-one direction of traffic, such as from n1 to n2.
+The counters come from the fault-injecting TCP proxy in front of the cluster's servers. It counts per link.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Monitors one server, a real program such as etcd.
+"""Monitors one server.
 
 After each start, the monitor waits until the server is ready and checks its listening sockets. It then periodically
 probes the server's *role*, that is, whether the server is the leader.

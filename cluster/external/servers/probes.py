@@ -1,7 +1,6 @@
 """Runs the probes that check whether a server is ready and whether it is the leader.
 
-A *probe* is an HTTP or TCP request that the user configures for a server, with patterns that the response is matched
-against. Each run of a probe opens a new connection to the loopback interface.
+Each run of a probe opens a new connection to the loopback interface.
 """
 
 from __future__ import annotations

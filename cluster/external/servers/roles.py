@@ -1,9 +1,8 @@
 """Derives the leader from the results of the servers' role probes.
 
-A *role probe* is a periodic request that asks a server whether it is the leader. Several servers can claim to be the
-leader at once. The *current* leader is the claimant with the highest term. If the servers report no terms, it is the
-server that began to claim leadership most recently. The other claimants are *stale*. In a command such as
-`pause leader`, the target is the current leader.
+Several servers can claim to be the leader at once. The *current* leader is the claimant with the highest term. If the
+servers report no terms, it is the server that began to claim leadership most recently. The other claimants are *stale*.
+In a command such as `pause leader`, the target is the current leader.
 
 Invariant: the term of the current leader never decreases while any server is running.
 """

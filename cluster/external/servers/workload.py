@@ -1,7 +1,4 @@
-"""Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads.
-
-The *final reads* run after the random operations have stopped, so that the checker sees the servers' final state.
-"""
+"""Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads."""
 
 from __future__ import annotations
 
@@ -35,7 +32,7 @@ class ServerWorkload:
 
     Args:
         roles: Tracks which servers claim to be the leader.
-        outbox: The queue of messages to the supervisor, the process that controls the lab.
+        outbox: The queue of messages to the supervisor.
         create_rng: Returns a seeded random number generator for the named purpose.
         on_response: Called when a server responds, so that the caller can call `start_due_operations`.
 

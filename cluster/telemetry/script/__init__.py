@@ -1,4 +1,4 @@
-"""Evaluates lab scripts (files of timed commands), identically for the `live` and `sim` commands.
+"""Evaluates lab scripts, identically for the `live` and `sim` commands.
 
 The code is pure: the supervisor or the simulator supplies the events and the time.
 

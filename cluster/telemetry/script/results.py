@@ -1,7 +1,5 @@
 """Collects the outcome of every line of a lab script, for the report and the exit code.
 
-A *lab* is a local cluster. A script is a list of commands for it, such as `crash leader`.
-
 A line may be executed many times: the script command `every` repeats a command, and `faultline sim` runs the script
 once per seed. Each execution has a *result*, which includes its *outcome*, such as done or rejected. The line's overall
 outcome is the first of these that applies:

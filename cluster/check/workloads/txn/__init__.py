@@ -4,8 +4,9 @@
 which `cycles` finds anomalies. If the order of some writes is unknown, `schedule` searches for an execution that proves
 the history valid. `checker` combines these steps, and shrinks the history to a witness if there is no such execution.
 
-Transaction B depends on A if B overwrote A's write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`).
-An rw dependency is also called an *anti-dependency*. A *version* is the value of a key after one committed write.
+An edge from A to B in the *dependency graph* means that A must precede B. Transaction B depends on A if B overwrote A's
+write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`). An rw dependency is also called an
+*anti-dependency*. A *version* is the value of a key after one committed write.
 
 Cycles are named as in Adya (1999) and Elle:
 - `G0`: only ww dependencies.

@@ -1,8 +1,7 @@
 """Checks transaction histories of the list-append and rw-register workloads against consistency models.
 
-The checker builds a *dependency graph*, in which an edge means that one transaction must precede another. A cycle in
-that graph is an anomaly, of a type such as `G1c` or `G-single` (see the package docstring). The anomalies that are not
-cycles are:
+A cycle in the dependency graph is an anomaly, of a type such as `G1c` or `G-single` (see the package docstring). The
+anomalies that are not cycles are:
 - `never-written`: a read returns a value that no transaction wrote.
 - `duplicate`: a list contains an element twice.
 - `incompatible-order`: of two reads of a list, neither is a prefix of the other.

@@ -1,4 +1,4 @@
-"""The dependency graph of a transaction history. An edge from A to B means that transaction A must precede B.
+"""The dependency graph of a transaction history.
 
 The kind of an edge gives the reason:
 - ww: B overwrote a value that A wrote.

@@ -1,7 +1,6 @@
 """Infers the dependencies between transactions on read-write registers, and adds them to the dependency graph.
 
-A *version* is a committed value of a key. A read reveals only one write, so the order of a key's versions is known only
-in part:
+A read reveals only one write, so the order of a key's versions is known only in part:
 - The initial state (null) precedes every write.
 - A transaction that reads a key and then writes it creates a later version than the one it read.
 - If the consistency model requires real-time order, a write is later than every version that was written or read before

@@ -1,9 +1,8 @@
 """Searches for a *schedule*: an order of execution that explains what every transaction in a history read.
 
-The *dependency graph* says which transaction must precede which. An acyclic graph does not prove that a schedule
-exists. For example, if two transactions write a key without reading it, the graph may have no edge between them, and
-yet either order may create a cycle. Finding a schedule is NP-complete, so the search has a work limit. The algorithm
-follows Biswas & Enea (OOPSLA 2019).
+An acyclic dependency graph does not prove that a schedule exists. For example, if two transactions write a key without
+reading it, the graph may have no edge between them, and yet either order may create a cycle. Finding a schedule is
+NP-complete, so the search has a work limit. The algorithm follows Biswas & Enea (OOPSLA 2019).
 
 A schedule is a sequence of *events*. Under serializability, each transaction is one event. Under snapshot isolation it
 is two: its start, which does the reads, and its commit, which does the writes. An event can run when both of these

@@ -1,6 +1,6 @@
 """The per-key checks that the `list_append` and `rw_register` analyses share.
 
-A *version* is a committed value of a key. The checks report anomalies by adding them to an `AnomalyLog`.
+The checks report anomalies by adding them to an `AnomalyLog`.
 """
 
 from __future__ import annotations

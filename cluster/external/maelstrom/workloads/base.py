@@ -45,8 +45,8 @@ class Client:
 class Workload:
     """Generates operations and interprets their responses.
 
-    At the end of a run, one client per node performs the *final reads* (`final_operations`). They are repeated in
-    rounds until they succeed and `has_converged` returns True, or until a deadline passes.
+    At the end of a run, one client per node performs the final reads (`final_operations`). They are repeated in rounds
+    until they succeed and `has_converged` returns True, or until a deadline passes.
     """
 
     # Whether the final reads must succeed on every running node. If False, one node is enough.

@@ -1,8 +1,7 @@
-"""The lin-kv (linearizable key-value) workload for real servers, extended so that lost writes can be counted.
+"""The lin-kv workload for real servers, extended so that lost writes can be counted.
 
 The base workload, `LinKv`, overwrites a few keys many times per second, so it detects a lost write only if a read comes
-before the next write. This workload also writes *slots*: keys that are written once, and read back at the end of the
-run (the *final reads*).
+before the next write. This workload also writes *slots*: keys that are written once, and read back by the final reads.
 """
 
 from __future__ import annotations
