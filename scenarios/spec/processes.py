@@ -20,8 +20,8 @@ class ProcessSpec(SpecTable, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
-        app: The module that the process runs, relative to `scenarios`. An incident that is not built in names a module
-            in its own directory instead.
+        app: The module that the process runs, relative to `scenarios`. A pack names a module in its own directory
+            instead.
         count: The number of copies to start. For example, the name `n` with a count of 50 gives `n1` to `n50`. A count
             of 0 starts one process, whose name has no number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends

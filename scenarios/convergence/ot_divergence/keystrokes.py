@@ -46,7 +46,6 @@ class TypingPlan(msgspec.Struct, frozen=True):
 
 
 def initial_text(workload: Workload) -> str:
-    """Return the initial text of the document."""
     return "".join(f"{item['word']} " for item in workload if item["by"] == "draft")
 
 

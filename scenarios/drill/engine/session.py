@@ -316,7 +316,7 @@ class DrillSession:
 
     @property
     def pins(self) -> dict[str, str]:
-        """The log lines and files that the trainee has marked as evidence, oldest first.
+        """The log lines and files that the trainee has pinned, oldest first.
 
         A line's id, such as `4:ledger/payd:12` (batch:file:line), maps to its text. A file's name maps to "".
         """

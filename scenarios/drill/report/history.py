@@ -50,7 +50,7 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     """Return the readable drills, oldest first, and one error message per unreadable file.
 
     Drills that are running or can still be resumed are omitted. So are drills that were interrupted before the first
-    run of their workload finished.
+    batch finished.
     """
     found = list[SavedDrill]()
     errors = list[str]()

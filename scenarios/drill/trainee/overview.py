@@ -22,8 +22,8 @@ SEVERITIES = {
 def describe_service(service: ServiceOverview | None, observations: Iterable[BatchObservation]) -> ServiceOverview:
     """Return the overview `service`, limited to the processes that have run.
 
-    `service` comes from the incident spec, and `observations` holds what the trainee can see of each workload run.
-    Observed processes that the spec does not describe are listed last.
+    `service` comes from the incident spec, and `observations` holds what the trainee can see of each batch. Observed
+    processes that the spec does not describe are listed last.
     """
     running = tuple(dict.fromkeys(process.name for batch in observations for process in batch.processes))
     service = service or ServiceOverview(name="Service")

@@ -71,7 +71,6 @@ class Outbox:
         return [Row(row, event, msgspec.json.decode(body)) for row, event, body in rows]
 
     def mark_published(self, rows: list[Row]) -> None:
-        """Mark rows as published."""
         with transaction(self._db):
             self._db.executemany("UPDATE outbox SET published = 1 WHERE row = ?", [(row.row,) for row in rows])
 
